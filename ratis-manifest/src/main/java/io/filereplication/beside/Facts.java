@@ -65,6 +65,12 @@ record Facts(
         return ownMembers().all().isEmpty() ? confirmedApplication().orElseGet(this::ownMembers) : ownMembers();
     }
 
+    /** See {@link ApplicationLog#firstVoters}. */
+    List<RaftPeer> firstVoters() {
+        ApplicationLog log = local.log();
+        return log == null ? List.of() : log.firstVoters();
+    }
+
     /** Returns true if the other server's group with this id is known to be a different one. */
     boolean isForeign(Referral reply) {
         return reply.isOfAnotherGroup(record.history());

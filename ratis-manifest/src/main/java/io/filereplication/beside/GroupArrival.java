@@ -1,7 +1,6 @@
 package io.filereplication.beside;
 
 import io.filereplication.membership.GroupMembers;
-import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
@@ -26,7 +25,8 @@ import org.jspecify.annotations.Nullable;
  *   <li>The file group has this server as a voter, or the application's group knows it as a former member, and no
  *       member knows another history.
  *   <li>A member of the group knows the history, or else a former member does, and the {@link Witnesses} lead to it.
- *   <li>A majority of the founders reports that the group was deleted on exactly these voters. Its files then return.
+ *   <li>A majority of the founders reports that the group was deleted on exactly these voters. Its files then
+ *       {@linkplain GroupReturn return}.
  *   <li>Nobody has files, so the voters bootstrap a new history. A silent voter may have the only log, so a bootstrap
  *       awaits it without a timeout. A server that has joined needs the replies of all former members too.
  * </ol>
@@ -49,6 +49,7 @@ final class GroupArrival {
     private final GroupMembers members;
     private final Fellows group;
     private final Survey fellows;
+    private final GroupReturn groupReturn;
 
     private GroupArrival(Facts facts) {
         this.facts = facts;
@@ -58,6 +59,7 @@ final class GroupArrival {
         this.members = facts.ownMembers();
         this.group = Fellows.of(facts);
         this.fellows = group.survey();
+        this.groupReturn = new GroupReturn(facts, group);
     }
 
     /** The step of a server that has opened the parts, but lacks the file group. */
@@ -133,25 +135,14 @@ final class GroupArrival {
                 .or(() -> Optional.ofNullable(record.history()).filter(own -> record.ownsFiles()));
         Optional<UUID> known = expected.filter(this::hasLogAtFellow)
                 .or(this::historyAtFormerMembers)
-                .or(() -> expected.filter(found -> found.equals(record.history()) || !awaitsSilentFounder()));
+                .or(() ->
+                        expected.filter(found -> found.equals(record.history()) || !groupReturn.awaitsSilentFounder()));
         GroupRecord restored = group.restore(self, record);
         if (!restored.equals(record) && (known.isEmpty() || record.history() == null)) {
             return Optional.of(new Step.Store(restored));
         }
         return known.filter(found -> !record.ownsFiles() || !found.equals(record.history()))
                 .map(this::confirm);
-    }
-
-    /**
-     * Returns true if the log here may return, and a founder does not reply. Only that founder can show if a different
-     * history that a member expects still has a log.
-     */
-    private boolean awaitsSilentFounder() {
-        GroupRecord.Origin origin = record.origin();
-        return origin.isUnchecked()
-                && origin.returns()
-                && stored == LocalGroup.Stored.LOG
-                && !fellows.only(origin.founders()).silent().isEmpty();
     }
 
     /** A server that has not checked its record yet is no witness of a history, but it keeps the log. */
@@ -162,9 +153,9 @@ final class GroupArrival {
                         reply -> reply.hasLog() && history.equals(reply.record().history()));
     }
 
-    private Optional<UUID> historyAt(Predicate<Referral> isWitness) {
+    private Optional<UUID> historyAt(Predicate<Referral> counts) {
         return fellows.stream()
-                .filter(reply -> isWitness.test(reply) && reply.history() != null && !isGone(reply.history()))
+                .filter(reply -> counts.test(reply) && reply.history() != null && !isGone(reply.history()))
                 .max(BY_AUTHORITY)
                 .map(Referral::history);
     }
@@ -199,7 +190,7 @@ final class GroupArrival {
 
     /** The only founder may have been killed before it stored anything of this log. */
     private boolean hasReturnedAlone(RaftPeer server, Referral reply) {
-        return firstVoters().equals(List.of(server))
+        return facts.firstVoters().equals(List.of(server))
                 && Set.of(server.getId()).equals(reply.record().trail().lastVoters());
     }
 
@@ -231,7 +222,7 @@ final class GroupArrival {
     private Step withoutNews() {
         if (record.origin().isUnchecked()) {
             if (record.origin().returns()) {
-                return countReturns();
+                return groupReturn.decide();
             }
             return isKnownAsFormerMember() ? acceptRecord() : checkMembership();
         }
@@ -271,8 +262,8 @@ final class GroupArrival {
             return false;
         }
         // As in historyAtFormerMembers, other former members count only if no founder is left.
-        Survey witnesses = founderAmong(confirmed.voters()).isPresent() ? fellows.only(living) : fellows;
-        Survey checked = witnesses.only(Trail.ids(witnesses.servers(Referral::hasCheckedRecord)));
+        Survey sources = founderAmong(confirmed.voters()).isPresent() ? fellows.only(living) : fellows;
+        Survey checked = sources.only(Trail.ids(sources.servers(Referral::hasCheckedRecord)));
         if (!checked.reachedFrom(living, living).contains(self)) {
             return false;
         }
@@ -287,12 +278,12 @@ final class GroupArrival {
      */
     private Step checkMembership() {
         // A log with a history may have files, so a server that may still be in an earlier group cannot confirm it.
-        Survey witnesses =
+        Survey sources =
                 record.history() == null && record.isConfirmed() ? fellows : fellows.only(Trail.ids(members.all()));
-        Predicate<Referral> isWitness =
+        Predicate<Referral> counts =
                 reply -> record.history() == null || (reply.runsApplication() && reply.hasCheckedRecord());
-        List<Referral.View> files = witnesses.stream()
-                .filter(isWitness)
+        List<Referral.View> files = sources.stream()
+                .filter(counts)
                 .filter(reply -> reply.record().ownsFiles())
                 .flatMap(reply -> Stream.ofNullable(reply.files()))
                 .filter(view -> !view.members().voters().isEmpty())
@@ -300,7 +291,7 @@ final class GroupArrival {
         ApplicationLog log = facts.local().log();
         boolean isCaughtUp = log != null && log.isCaughtUp();
         boolean isBootstrapping = bootstrapsOf(
-                        fellows.stream().filter(Referral::runsApplication).filter(isWitness))
+                        fellows.stream().filter(Referral::runsApplication).filter(counts))
                 .anyMatch(initial -> Trail.ids(initial.voters()).contains(self));
         if (isBootstrapping || (isCaughtUp && files.stream().anyMatch(view -> view.hasVoter(self)))) {
             return acceptRecord();
@@ -308,12 +299,12 @@ final class GroupArrival {
         if (!isCaughtUp) {
             return waitFor(untilMember());
         }
-        Optional<Set<RaftPeerId>> returning = returnThatAwaitsThisServer();
+        Optional<Set<RaftPeerId>> returning = groupReturn.foundersThatAwaitThisServer();
         if (returning.isPresent()) {
             return new Step.Store(record.with(GroupRecord.Origin.returningTo(returning.get())));
         }
-        Set<RaftPeer> awaited = new HashSet<>(witnesses.silent().keySet());
-        awaited.addAll(witnesses.servers(GroupArrival::isAboutToOpenLog));
+        Set<RaftPeer> awaited = new HashSet<>(sources.silent().keySet());
+        awaited.addAll(sources.servers(GroupArrival::isAboutToOpenLog));
         if (files.isEmpty() && !awaited.isEmpty()) {
             return waitFor("until " + Survey.names(List.copyOf(awaited))
                     + " can name their members: start the servers that are down");
@@ -338,96 +329,11 @@ final class GroupArrival {
                                 reply.record().trail().changes(), record.trail().changes()));
     }
 
-    /** Returns the founders if a member waits for this one, which has joined late, to confirm their return. */
-    private Optional<Set<RaftPeerId>> returnThatAwaitsThisServer() {
-        return fellows.only(Trail.ids(members.all())).stream()
-                .filter(Referral::runsApplication)
-                .map(reply -> reply.record().origin())
-                .filter(origin -> origin.isUnchecked() && origin.returns())
-                .map(GroupRecord.Origin::founders)
-                .filter(founders -> founders.contains(self) && record.trail().endsWith(founders))
-                .findFirst();
-    }
-
     private static boolean isAboutToOpenLog(Referral reply) {
         return reply.runsApplication()
                 && reply.hasLog()
                 && reply.record().isConfirmed()
                 && !reply.record().origin().isUndecided();
-    }
-
-    /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */
-    private Step countReturns() {
-        Set<RaftPeerId> founders = record.origin().founders();
-        if (!firstVoters().isEmpty() && !founders.equals(Trail.ids(firstVoters()))) {
-            return new Step.Store(record.withoutReturn()); // This server joins, and has got the voters as its peers.
-        }
-        int agreeing = founders.contains(self) ? 1 : 0;
-        List<RaftPeer> undecided = new ArrayList<>(fellows.silent().keySet());
-        for (Map.Entry<RaftPeer, Referral> each : fellows.replies().entrySet()) {
-            Referral reply = each.getValue();
-            if (backsAnotherLog(reply)) {
-                continue;
-            }
-            GroupRecord.Origin origin = reply.record().origin();
-            boolean agrees = agreesToReturn(each.getKey().getId(), reply);
-            if (agrees && expectsAnotherHistory(reply) && awaitsSilentFounder()) {
-                undecided.add(each.getKey());
-            } else if (agrees && founders.contains(each.getKey().getId())) {
-                agreeing++;
-            } else if (reply.record().trail().endsWith(founders)
-                    && (!reply.runsApplication() || origin.isUnchecked())) {
-                undecided.add(each.getKey());
-            }
-        }
-        undecided.removeIf(server -> !founders.contains(server.getId()));
-        if (2 * agreeing > founders.size()) {
-            return acceptRecord();
-        }
-        return 2 * (agreeing + undecided.size()) > founders.size()
-                ? waitFor("until " + Survey.names(undecided) + " can confirm that they return: add that group there")
-                : new Step.Store(afterFailedReturn(founders));
-    }
-
-    /** A founder that the new group has removed meanwhile no longer has the log that would show its mistake. */
-    private GroupRecord afterFailedReturn(Set<RaftPeerId> founders) {
-        boolean hasLeftNewGroup = founders.contains(self)
-                && !record.trail().endsWith(founders)
-                && fellows.stream()
-                        .anyMatch(reply -> reply.record().origin().founders().equals(founders));
-        return hasLeftNewGroup ? record.withoutClaims().ofEarlierGroup(self) : record.withoutReturn();
-    }
-
-    private boolean agreesToReturn(RaftPeerId server, Referral reply) {
-        if (reply.source() == Referral.Source.MEMBERS) {
-            return reply.runsApplication() && reply.hasLog();
-        }
-        GroupRecord.Origin origin = reply.record().origin();
-        boolean hasSameFounders = origin.founders().equals(record.origin().founders());
-        return origin.returns()
-                ? reply.runsApplication() || hasSameFounders
-                : origin.hadReturned()
-                        && hasSameFounders
-                        && group.rememberRemoval(server, reply.record().trail());
-    }
-
-    /**
-     * The history that a server without a log expects counts only if another server has that log, because a recovery
-     * may have replaced it.
-     */
-    private boolean backsAnotherLog(Referral reply) {
-        UUID expected = reply.record().history();
-        return expectsAnotherHistory(reply)
-                && fellows.stream()
-                        .filter(Referral::hasLog)
-                        .anyMatch(each -> Objects.equals(expected, each.record().history()));
-    }
-
-    /** Unlike {@link Facts#isForeign}, this also compares records that are not checked yet. */
-    private boolean expectsAnotherHistory(Referral reply) {
-        UUID own = stored == LocalGroup.Stored.LOG && record.isConfirmed() ? record.history() : null;
-        UUID other = reply.record().isConfirmed() ? reply.record().history() : null;
-        return own != null && other != null && !own.equals(other);
     }
 
     // Joining a file group that exists.
@@ -524,7 +430,8 @@ final class GroupArrival {
 
     /** A single founder is no witness, but its bootstrap is this group's if it has begun with the same founders. */
     private boolean isOfThisGroup(Referral reply) {
-        Set<RaftPeerId> founders = firstVoters().isEmpty() ? record.origin().founders() : Trail.ids(firstVoters());
+        Set<RaftPeerId> founders =
+                facts.firstVoters().isEmpty() ? record.origin().founders() : Trail.ids(facts.firstVoters());
         return reply.source() != Referral.Source.RECORD
                 || group.testify(reply::equals)
                 || (reply.record().history() == null
@@ -622,7 +529,7 @@ final class GroupArrival {
                 .toList();
         boolean isComplete = fellows.silent().isEmpty()
                 && fellows.stream().allMatch(Referral::hasTrace)
-                && !firstVoters().isEmpty();
+                && !facts.firstVoters().isEmpty();
         if (having.isEmpty() && (isComplete || !record.origin().hasJoined())) {
             return Optional.empty();
         }
@@ -680,11 +587,6 @@ final class GroupArrival {
                 .stream()
                 .filter(voters::contains)
                 .findFirst();
-    }
-
-    private List<RaftPeer> firstVoters() {
-        ApplicationLog log = facts.local().log();
-        return log == null ? List.of() : log.firstVoters();
     }
 
     private List<RaftPeer> otherVoters() {

@@ -421,9 +421,20 @@ final class GroupSimulation {
             GroupOwner voter = cluster.server(cluster.layout.voters().get(0)).owner;
             if (isUnproven && cluster.time.millis() - start > TIMEOUT.toMillis() / 2 && voter != null) {
                 voter.allowBootstrap(FakeCluster.ID);
+                restartBootstrapsWithLostServers();
             }
             return cluster.hasEarlierRelease() || cluster.put(writer);
         });
+    }
+
+    /** The status asks for this if a voter has bootstrapped with a former member that is gone. */
+    private void restartBootstrapsWithLostServers() {
+        for (FakeServer server : servers(each -> each.files() != null && each.filesLog.last == null)) {
+            if (server.files().initial.voters().stream().anyMatch(voter -> cluster.server(voter).isLost)) {
+                server.stop();
+                server.start();
+            }
+        }
     }
 
     // The rules that hold once the faults have ended.

@@ -1,0 +1,129 @@
+package io.filereplication.beside;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.UUID;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+
+/** Decides if the files of a deleted group return, on a server that remembers the new founders as its last voters. */
+final class GroupReturn {
+    private final Facts facts;
+    private final RaftPeerId self;
+    private final GroupRecord record;
+    private final boolean hasLog;
+    private final Fellows group;
+    private final Survey fellows;
+
+    GroupReturn(Facts facts, Fellows group) {
+        this.facts = facts;
+        this.self = facts.self();
+        this.record = facts.record();
+        this.hasLog = facts.local().stored() == LocalGroup.Stored.LOG;
+        this.group = group;
+        this.fellows = group.survey();
+    }
+
+    /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */
+    Step decide() {
+        Set<RaftPeerId> founders = record.origin().founders();
+        if (!facts.firstVoters().isEmpty() && !founders.equals(Trail.ids(facts.firstVoters()))) {
+            return new Step.Store(record.withoutReturn()); // This server joins, and has got the voters as its peers.
+        }
+        int agreeing = founders.contains(self) ? 1 : 0;
+        List<RaftPeer> undecided = new ArrayList<>(fellows.silent().keySet());
+        for (Map.Entry<RaftPeer, Referral> each : fellows.replies().entrySet()) {
+            Referral reply = each.getValue();
+            if (backsAnotherLog(reply)) {
+                continue;
+            }
+            GroupRecord.Origin origin = reply.record().origin();
+            boolean agrees = agreesToReturn(each.getKey().getId(), reply);
+            if (agrees && expectsAnotherHistory(reply) && awaitsSilentFounder()) {
+                undecided.add(each.getKey());
+            } else if (agrees && founders.contains(each.getKey().getId())) {
+                agreeing++;
+            } else if (reply.record().trail().endsWith(founders)
+                    && (!reply.runsApplication() || origin.isUnchecked())) {
+                undecided.add(each.getKey());
+            }
+        }
+        undecided.removeIf(server -> !founders.contains(server.getId()));
+        if (2 * agreeing > founders.size()) {
+            return new Step.Store(record.with(record.origin().checked()));
+        }
+        return 2 * (agreeing + undecided.size()) > founders.size()
+                ? new Step.Wait(
+                        Step.Pace.URGENTLY,
+                        "until " + Survey.names(undecided) + " can confirm that they return: add that group there")
+                : new Step.Store(afterFailedReturn(founders));
+    }
+
+    /** A founder that the new group has removed meanwhile no longer has the log that would show its mistake. */
+    private GroupRecord afterFailedReturn(Set<RaftPeerId> founders) {
+        boolean hasLeftNewGroup = founders.contains(self)
+                && !record.trail().endsWith(founders)
+                && fellows.stream()
+                        .anyMatch(reply -> reply.record().origin().founders().equals(founders));
+        return hasLeftNewGroup ? record.withoutClaims().ofEarlierGroup(self) : record.withoutReturn();
+    }
+
+    private boolean agreesToReturn(RaftPeerId server, Referral reply) {
+        if (reply.source() == Referral.Source.MEMBERS) {
+            return reply.runsApplication() && reply.hasLog();
+        }
+        GroupRecord.Origin origin = reply.record().origin();
+        boolean hasSameFounders = origin.founders().equals(record.origin().founders());
+        return origin.returns()
+                ? reply.runsApplication() || hasSameFounders
+                : origin.hadReturned()
+                        && hasSameFounders
+                        && group.rememberRemoval(server, reply.record().trail());
+    }
+
+    /**
+     * The history that a server without a log expects counts only if another server has that log, because a recovery
+     * may have replaced it.
+     */
+    private boolean backsAnotherLog(Referral reply) {
+        UUID expected = reply.record().history();
+        return expectsAnotherHistory(reply)
+                && fellows.stream()
+                        .filter(Referral::hasLog)
+                        .anyMatch(each -> Objects.equals(expected, each.record().history()));
+    }
+
+    /** Unlike {@link Facts#isForeign}, this also compares records that are not checked yet. */
+    private boolean expectsAnotherHistory(Referral reply) {
+        UUID own = hasLog && record.isConfirmed() ? record.history() : null;
+        UUID other = reply.record().isConfirmed() ? reply.record().history() : null;
+        return own != null && other != null && !own.equals(other);
+    }
+
+    /**
+     * Returns true if the log here may return, and a founder does not reply. Only that founder can show if a different
+     * history that a member expects still has a log.
+     */
+    boolean awaitsSilentFounder() {
+        GroupRecord.Origin origin = record.origin();
+        return origin.isUnchecked()
+                && origin.returns()
+                && hasLog
+                && !fellows.only(origin.founders()).silent().isEmpty();
+    }
+
+    /** Returns the founders if a member waits for this one, which has joined late, to confirm their return. */
+    Optional<Set<RaftPeerId>> foundersThatAwaitThisServer() {
+        return fellows.only(Trail.ids(facts.ownMembers().all())).stream()
+                .filter(Referral::runsApplication)
+                .map(reply -> reply.record().origin())
+                .filter(origin -> origin.isUnchecked() && origin.returns())
+                .map(GroupRecord.Origin::founders)
+                .filter(founders -> founders.contains(self) && record.trail().endsWith(founders))
+                .findFirst();
+    }
+}
