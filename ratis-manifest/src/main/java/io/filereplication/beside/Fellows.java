@@ -92,12 +92,47 @@ final class Fellows {
 
     /** Returns the server's record with one doubted record less, or unchanged if the group confirms none. */
     GroupRecord restore(RaftPeerId server, GroupRecord record) {
+        if (record.origin().isUnchecked()) {
+            return record;
+        }
         return record.doubted().stream()
-                .filter(doubted -> !record.origin().isUnchecked() && rememberRemoval(server, doubted.trail()))
+                .filter(doubted -> rememberRemoval(server, doubted.trail())
+                        || rememberEnd(server, doubted.trail(), record.trail()))
                 .filter(doubted -> !doubted.isConfirmed() || !disown(doubted.history()))
                 .findFirst()
                 .map(record::restoring)
                 .orElse(record);
+    }
+
+    /**
+     * A server has not stored its removal if it was down then, or had an older release. Weaker signs then suffice, as
+     * long as the group has no other files.
+     *
+     * @param present the trail of that server's new log
+     */
+    private boolean rememberEnd(RaftPeerId server, Trail claimed, Trail present) {
+        if (claimed.hasRemovalOf(server) || present.changes().isEmpty() || anyRecord(GroupRecord::isConfirmed)) {
+            return false;
+        }
+        long snapshot = present.changes().firstKey();
+        Set<RaftPeerId> last = claimed.lastVoters();
+        if (last == null) {
+            // Release 0.7.0 has stored neither changes nor founders.
+            return snapshot > 0
+                    && survey.silent().isEmpty()
+                    && !anyRecord(each -> !each.origin().founders().isEmpty());
+        }
+        boolean endsBeforeSnapshot = claimed.changes().higherKey(snapshot) == null && snapshot > 0;
+        return (endsBeforeSnapshot && anyRecord(each -> each.trail().hasLastChangeOf(claimed)))
+                || (!last.contains(server)
+                        && anyRecord(each -> each.origin().returns()
+                                && each.origin().founders().equals(last)));
+    }
+
+    /** Includes this server's own record. Only checked records of this group count. */
+    private boolean anyRecord(Predicate<GroupRecord> wanted) {
+        return (!own.origin().isUnchecked() && wanted.test(own))
+                || testify(reply -> reply.hasCheckedRecord() && wanted.test(reply.record()));
     }
 
     /** Returns true if this group knows a removal of {@code server} that is in that server's {@code claimed} trail. */

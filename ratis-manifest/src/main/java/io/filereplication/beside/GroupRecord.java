@@ -201,11 +201,11 @@ public record GroupRecord(
             return next;
         }
         Trail seen = next.trail.with(log, self);
-        // Two groups can remove this server at the same index. That removal then confirms only the newer record.
+        // Two groups can make the same change at the same index. That change then confirms only the newer record.
         return next.with(seen)
                 .with(next.originIn(self, log))
                 .doubting(next.doubted.stream()
-                        .filter(older -> !seen.sharesRemovalOf(self, older.trail))
+                        .filter(older -> !seen.repeatsEndOf(older.trail, self))
                         .toList());
     }
 
@@ -248,10 +248,11 @@ public record GroupRecord(
         return isConfirmed && !log.hasAlwaysHad(self) && !isRemoved ? this : ofEarlierGroup(self);
     }
 
-    /** Begins the record of another group. This one stays among the doubted ones if a removal could confirm it. */
+    /** Begins the record of another group. This one stays among the doubted ones if the group could confirm it. */
     GroupRecord ofEarlierGroup(RaftPeerId self) {
         List<GroupRecord> more = new ArrayList<>(doubted);
-        if (trail.hasRemovalOf(self) && more.size() < MAX_DOUBTED) {
+        boolean claimsFiles = isConfirmed && history != null && !Set.of().equals(trail.lastVoters());
+        if ((claimsFiles || trail.hasRemovalOf(self)) && more.size() < MAX_DOUBTED) {
             more.add(doubting(List.of()));
         }
         return new GroupRecord(state, trail.ofEarlierGroup(), history, false, Origin.JOINED, more);

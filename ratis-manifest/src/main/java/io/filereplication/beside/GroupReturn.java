@@ -82,7 +82,13 @@ final class GroupReturn {
                 ? reply.runsApplication() || hasSameFounders
                 : origin.hadReturned()
                         && hasSameFounders
-                        && group.rememberRemoval(server, reply.record().trail());
+                        && hasHadThisLog(server, reply.record().trail());
+    }
+
+    private boolean hasHadThisLog(RaftPeerId server, Trail other) {
+        ApplicationLog log = facts.local().log();
+        return group.rememberRemoval(server, other)
+                || (log != null && log.confirmsMoreOf(other.changes(), Trail.EMPTY.changes()));
     }
 
     /**

@@ -120,6 +120,16 @@ record Trail(
         return new Trail(index, addresses, former, lastVoters, changes, witnesses, Set.of());
     }
 
+    /** Returns true if this trail has the last change in which {@code older} has seen {@code self} as a voter. */
+    boolean repeatsEndOf(Trail older, RaftPeerId self) {
+        return sharesRemovalOf(self, older)
+                || (older.lastVoters != null && older.lastVoters.contains(self) && hasLastChangeOf(older));
+    }
+
+    boolean hasLastChangeOf(Trail other) {
+        return !other.changes.isEmpty() && changes.entrySet().contains(other.changes.lastEntry());
+    }
+
     boolean hasRemovalOf(RaftPeerId server) {
         return removals.stream().anyMatch(removal -> removal.server().equals(server));
     }

@@ -134,7 +134,7 @@ public final class Identity {
                 .map(name -> log.resolve(name).toFile().list())
                 .filter(Objects::nonNull)
                 .flatMap(Stream::of)
-                .anyMatch(name -> !name.startsWith("raft-meta"));
+                .anyMatch(name -> !name.startsWith("raft-meta") && !name.equals("replaying"));
         if (!hasEntries) {
             return;
         }

@@ -59,20 +59,21 @@ final class FirstReplay {
      * Resumes the elections if that is safe, and ends the replay once the log has caught up. Blocks.
      *
      * @param isEstablished true if other members have the log, so that this node must not campaign without an entry
+     * @return true if the pause keeps this node from electing itself now
      */
-    void check(LocalLog log, boolean isEstablished) throws IOException {
+    boolean check(LocalLog log, boolean isEstablished) throws IOException {
         RaftServer.Division division = replaying;
         if (division == null) {
-            return;
+            return false;
         }
         // Ratis changes the role, the term and the configuration under this lock.
         synchronized (division) {
             if (!division.getInfo().isAlive()) {
-                return;
+                return false;
             }
             if (log.configurationIndex() < 0 ? isEstablished : log.hasOutdatedSoleVote()) {
                 pause();
-                return;
+                return log.configurationIndex() >= 0 && division.getInfo().isCandidate();
             }
             if (log.hasFlushedCurrentTerm()) {
                 synchronized (this) {
@@ -86,5 +87,6 @@ final class FirstReplay {
         if (!isActive() && Files.deleteIfExists(marker(division))) {
             DurableFiles.LOCAL.sync(marker(division).resolveSibling("."));
         }
+        return false;
     }
 }

@@ -457,8 +457,12 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private void checkReplay() {
         LocalLog log = state.log();
         try {
-            if (log != null) {
-                replay.check(log, host.isEstablished().getAsBoolean());
+            if (log != null && replay.check(log, host.isEstablished().getAsBoolean())) {
+                host.log()
+                        .failure(
+                                LOG,
+                                "does not elect itself, because it has only the beginning of the log. Start the other"
+                                        + " members. If they are permanently lost, use fr member recover");
             }
         } catch (IOException e) {
             host.log().failure(LOG, "cannot record that its log has caught up: {}", Reasons.of(e));

@@ -664,6 +664,70 @@ class InterruptedArrivalTest {
     }
 
     @Test
+    void theOnlyCopyIsUsedIfItsServerHasMissedItsRemovalAndJoinsThroughASnapshot() {
+        create(n1);
+        assertServesGroup(n1);
+        stalled.add(n1.peer.getId());
+        for (FakeServer server : List.of(n2, n3)) {
+            server.isCutOff = true;
+            add(server, voters());
+        }
+        configure(n1, n2, n3);
+        remove(n1);
+        configure(n2, n3);
+        takeSnapshot(n2, n3);
+
+        add(n1, voters());
+        configure(n1, n2, n3);
+        resume(n2, n3);
+
+        assertServesGroup(n2);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0.7.0, false", "0.8.0, false", "0.8.0, true"})
+    void theOnlyCopyIsUsedIfAnOlderReleaseHasSeenTheRemovalOfItsServer(String release, boolean returns) {
+        create(n1);
+        assertServesGroup(n1);
+        moveWithoutFiles(n1, n2);
+        if (release.equals("0.7.0")) {
+            upgrade(n1);
+        } else {
+            n1.stop();
+            n1.stored = n1.stored.with(n1.stored.trail().withoutRemovals());
+            n1.start();
+        }
+        if (returns) {
+            remove(n2);
+            create(n2);
+        } else {
+            takeSnapshot(n2);
+        }
+
+        add(n1, voters());
+        configure(n1, n2);
+        resume(n2);
+
+        assertServesGroup(n2);
+    }
+
+    @Test
+    void filesReturnIfALastVoterMissesItsRemovalBeforeTheOtherOneHasItsReply() {
+        create(n1, n2);
+        assertServesGroup(n1);
+        delete(n1, n2);
+        cluster.servers.forEach(server -> server.isCutOff = true);
+
+        create(n1, n2);
+        add(n3, voters());
+        configure(n1, n2, n3);
+        removeWhileDownAndAddAgain();
+        resume(n1, n2, n3);
+
+        assertServesGroup(n2);
+    }
+
+    @Test
     void filesReturnIfALastVoterStillHasTheLogOfAnEarlierGroup() {
         leaveEarlierFilesOnN1(1, false);
         create(n2);
