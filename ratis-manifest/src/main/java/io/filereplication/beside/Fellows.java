@@ -2,6 +2,7 @@ package io.filereplication.beside;
 
 import java.util.HashSet;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
@@ -19,6 +20,7 @@ import org.jspecify.annotations.Nullable;
  * same removal. Each server also applies this rule to the replies of the others, so nobody bootstraps too early.
  */
 final class Fellows {
+    private final RaftPeerId self;
     private final GroupRecord own;
     private final Set<RaftPeerId> members;
     /** The part of this server's knowledge that is certainly about the group. */
@@ -28,6 +30,7 @@ final class Fellows {
 
     private Fellows(Facts facts, Survey all) {
         GroupRecord.Origin origin = facts.record().origin();
+        this.self = facts.self();
         this.own = facts.record();
         this.members = Trail.ids(facts.livingMembers().all());
         this.trail = origin.isUnchecked() ? trailOfLog(facts) : facts.record().trail();
@@ -77,9 +80,16 @@ final class Fellows {
 
     /** Returns true if a founder knows that this history is older than the group. */
     boolean disown(@Nullable UUID history) {
-        return history != null
-                && (own.disowns(history)
-                        || testify(reply -> reply.record().disowns(history) && hasSameBeginning(reply)));
+        if (history == null) {
+            return false;
+        }
+        List<Referral> founders = survey.replies().entrySet().stream()
+                .filter(reply ->
+                        reply.getValue().record().disowns(reply.getKey().getId(), history))
+                .map(Map.Entry::getValue)
+                .filter(this::hasSameBeginning)
+                .toList();
+        return own.disowns(self, history) || testify(founders::contains);
     }
 
     /** A founder of a later group with this id disowns the history too. */
@@ -114,19 +124,24 @@ final class Fellows {
         if (claimed.hasRemovalOf(server) || present.changes().isEmpty() || anyRecord(GroupRecord::isConfirmed)) {
             return false;
         }
+        if (anyRecord(each -> hasReturnedWithout(server, claimed, each.origin()))) {
+            return true;
+        }
         long snapshot = present.changes().firstKey();
-        Set<RaftPeerId> last = claimed.lastVoters();
-        if (last == null) {
+        if (snapshot == 0) {
+            return false; // The server has the whole log, which would show its membership.
+        }
+        if (claimed.lastVoters() == null) {
             // Release 0.7.0 has stored neither changes nor founders.
-            return snapshot > 0
-                    && survey.silent().isEmpty()
+            return survey.silent().isEmpty()
                     && !anyRecord(each -> !each.origin().founders().isEmpty());
         }
-        boolean endsBeforeSnapshot = claimed.changes().higherKey(snapshot) == null && snapshot > 0;
-        return (endsBeforeSnapshot && anyRecord(each -> each.trail().hasLastChangeOf(claimed)))
-                || (!last.contains(server)
-                        && anyRecord(each -> each.origin().returns()
-                                && each.origin().founders().equals(last)));
+        return claimed.changes().higherKey(snapshot) == null
+                && anyRecord(each -> each.trail().hasLastChangeOf(claimed));
+    }
+
+    private static boolean hasReturnedWithout(RaftPeerId server, Trail claimed, GroupRecord.Origin origin) {
+        return origin.returns() && !origin.founders().contains(server) && claimed.endsWith(origin.founders());
     }
 
     /** Includes this server's own record. Only checked records of this group count. */

@@ -278,8 +278,9 @@ final class GroupArrival {
      */
     private Step checkMembership() {
         // A log with a history may have files, so a server that may still be in an earlier group cannot confirm it.
-        Survey sources =
-                record.history() == null && record.isConfirmed() ? fellows : fellows.only(Trail.ids(members.all()));
+        Survey sources = record.history() == null && record.isConfirmed() && stored != LocalGroup.Stored.NOTHING
+                ? fellows
+                : fellows.only(Trail.ids(members.all()));
         Predicate<Referral> counts =
                 reply -> record.history() == null || (reply.runsApplication() && reply.hasCheckedRecord());
         List<Referral.View> files = sources.stream()
@@ -305,6 +306,9 @@ final class GroupArrival {
         }
         Set<RaftPeer> awaited = new HashSet<>(sources.silent().keySet());
         awaited.addAll(sources.servers(GroupArrival::isAboutToOpenLog));
+        if (files.isEmpty() && record.history() == null && group.rememberRemoval(self, record.trail())) {
+            return acceptRecord(); // No files are at stake, so this server does not wait for one that may be lost.
+        }
         if (files.isEmpty() && !awaited.isEmpty()) {
             return waitFor("until " + Survey.names(List.copyOf(awaited))
                     + " can name their members: start the servers that are down");

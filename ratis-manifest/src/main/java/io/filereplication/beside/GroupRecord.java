@@ -86,8 +86,8 @@ public record GroupRecord(
     }
 
     /** Returns true if this server had a log of that history when it founded a new group. */
-    boolean disowns(UUID other) {
-        boolean hasFounded = !origin.founders().isEmpty()
+    boolean disowns(RaftPeerId self, UUID other) {
+        boolean hasFounded = origin.founders().contains(self)
                 && trail.changes().containsKey(0L)
                 && !origin.returns()
                 && !origin.hadReturned();
@@ -227,7 +227,8 @@ public record GroupRecord(
         if (founders.isEmpty() && !log.isNew() && log.hasAlwaysHad(self)) {
             founders = Trail.ids(log.firstVoters()); // A restart has lost the initial members.
         }
-        if (trail.endsWith(founders)) {
+        // A listener gets the voters as its peers whenever it joins, which must not replace its vote as a founder.
+        if (trail.endsWith(founders) && (founders.contains(self) || !origin.hadReturned())) {
             return with(Origin.returningTo(founders));
         }
         if (!log.isCaughtUp() && !isRemoved) {
@@ -237,8 +238,9 @@ public record GroupRecord(
             if (!isRemoved) {
                 return this; // A member asks the voters first.
             }
-            boolean continues =
-                    log.hadReached(self, trail.changes(), Set.of(self)) || trail.endsWith(Trail.ids(log.firstVoters()));
+            Trail claimed = trail.mayReturn() ? trail : Trail.EMPTY;
+            boolean continues = log.hadReached(self, claimed.changes(), Set.of(self))
+                    || trail.endsWith(Trail.ids(log.firstVoters()));
             return continues ? with(origin.checked()) : ofEarlierGroup(self);
         }
         if (log.hasAlwaysHad(self) && Trail.ids(log.firstVoters()).contains(self)) {
@@ -251,7 +253,7 @@ public record GroupRecord(
     /** Begins the record of another group. This one stays among the doubted ones if the group could confirm it. */
     GroupRecord ofEarlierGroup(RaftPeerId self) {
         List<GroupRecord> more = new ArrayList<>(doubted);
-        boolean claimsFiles = isConfirmed && history != null && !Set.of().equals(trail.lastVoters());
+        boolean claimsFiles = isConfirmed && history != null && trail.mayReturn();
         if ((claimsFiles || trail.hasRemovalOf(self)) && more.size() < MAX_DOUBTED) {
             more.add(doubting(List.of()));
         }

@@ -31,7 +31,9 @@ final class GroupReturn {
     /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */
     Step decide() {
         Set<RaftPeerId> founders = record.origin().founders();
-        if (!facts.firstVoters().isEmpty() && !founders.equals(Trail.ids(facts.firstVoters()))) {
+        if (record.trail().lastVoters() != null
+                && !facts.firstVoters().isEmpty()
+                && !founders.equals(Trail.ids(facts.firstVoters()))) {
             return new Step.Store(record.withoutReturn()); // This server joins, and has got the voters as its peers.
         }
         int agreeing = founders.contains(self) ? 1 : 0;

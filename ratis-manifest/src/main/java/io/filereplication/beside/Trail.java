@@ -144,6 +144,11 @@ record Trail(
                 index, addresses, former, ids(log.lastVoters()), log.changesAfter(changes), witnesses, removals);
     }
 
+    /** Returns false after {@link #withoutLastVoters}. */
+    boolean mayReturn() {
+        return lastVoters == null || !lastVoters.isEmpty();
+    }
+
     Trail withoutLastVoters() {
         return new Trail(index, addresses, former, Set.of(), changes, witnesses, removals);
     }

@@ -31,7 +31,7 @@ class GroupSimulationTest {
                 facts -> NextStep.of(facts) instanceof Step.Wait wait
                         ? new Step.Wait(wait.pace(), wait.reason(), List.of(), wait.change())
                         : NextStep.of(facts)),
-        NO_WAIT_AT_CLOSE("Rule 2", 8, NextStep::of),
+        NO_WAIT_AT_CLOSE("Rule 2", 108, NextStep::of),
         NO_RELEASE(
                 "Rule 3",
                 1,
@@ -49,7 +49,7 @@ class GroupSimulationTest {
         SILENT_SERVERS_ARE_IGNORED("Rule 5", 135, facts -> NextStep.of(withForce(facts))),
         NO_PROOF_IS_STORED(
                 "Rule 6",
-                3,
+                13,
                 facts -> NextStep.of(facts) instanceof Step.Store store
                                 && store.record().state() == GroupRecord.State.LEFT
                         ? new Step.Rest()

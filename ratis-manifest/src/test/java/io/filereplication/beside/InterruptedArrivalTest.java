@@ -685,7 +685,7 @@ class InterruptedArrivalTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"0.7.0, false", "0.8.0, false", "0.8.0, true"})
+    @CsvSource({"0.7.0, false", "0.7.0, true", "0.8.0, false", "0.8.0, true"})
     void theOnlyCopyIsUsedIfAnOlderReleaseHasSeenTheRemovalOfItsServer(String release, boolean returns) {
         create(n1);
         assertServesGroup(n1);
