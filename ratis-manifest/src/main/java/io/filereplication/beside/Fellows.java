@@ -116,7 +116,7 @@ final class Fellows {
 
     /**
      * A server has not stored its removal if it was down then, or had an older release. Weaker signs then suffice, as
-     * long as the group has no other files.
+     * long as no server that replies knows of other files.
      *
      * @param present the trail of that server's new log
      */
@@ -134,6 +134,7 @@ final class Fellows {
         if (claimed.lastVoters() == null) {
             // Release 0.7.0 has stored neither changes nor founders.
             return survey.silent().isEmpty()
+                    && survey.only(members).stream().allMatch(Referral::hasCheckedRecord)
                     && !anyRecord(each -> !each.origin().founders().isEmpty());
         }
         return claimed.changes().higherKey(snapshot) == null

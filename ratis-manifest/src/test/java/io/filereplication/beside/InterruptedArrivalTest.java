@@ -728,6 +728,25 @@ class InterruptedArrivalTest {
     }
 
     @Test
+    void aMemberThatHasStoredNothingDoesNotConfirmTheEarlierFilesOfAnUpgradedServer() {
+        leaveEarlierFilesOnN1(1, true);
+        create(n2);
+        assertServesGroup(n2);
+        stalled.add(n3.peer.getId());
+        add(n3, voters());
+        configure(n3);
+        remove(n2);
+        takeSnapshot(n3);
+
+        add(n1, voters());
+        configure(n1, n3);
+        cluster.time.pass(Duration.ofSeconds(10));
+        stalled.clear();
+
+        assertServesGroup(n1);
+    }
+
+    @Test
     void filesReturnIfALastVoterStillHasTheLogOfAnEarlierGroup() {
         leaveEarlierFilesOnN1(1, false);
         create(n2);
