@@ -12,7 +12,6 @@ import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.TreeSet;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -57,17 +56,19 @@ public record ApplicationLog(
      */
     public record Configuration(long index, List<RaftPeer> voters, List<RaftPeer> servers, int fingerprint) {
         public Configuration(long index, List<RaftPeer> voters, List<RaftPeer> servers) {
-            this(index, voters, servers, (sortedIds(voters) + " of " + sortedIds(servers)).hashCode());
+            this(index, voters, servers, fingerprintOf(Trail.ids(voters), Trail.ids(servers)));
+        }
+
+        static int fingerprintOf(Set<RaftPeerId> voters, Set<RaftPeerId> servers) {
+            return (sorted(voters) + " of " + sorted(servers)).hashCode();
         }
 
         boolean has(RaftPeerId server) {
             return servers.stream().anyMatch(peer -> peer.getId().equals(server));
         }
 
-        private static String sortedIds(List<RaftPeer> peers) {
-            Set<String> ids = new TreeSet<>();
-            peers.forEach(peer -> ids.add(peer.getId().toString()));
-            return String.join(",", ids);
+        private static String sorted(Set<RaftPeerId> ids) {
+            return ids.stream().map(RaftPeerId::toString).sorted().collect(Collectors.joining(","));
         }
     }
 
@@ -125,6 +126,19 @@ public record ApplicationLog(
                 : configurations.get(0).voters();
     }
 
+    /**
+     * The first voters, if the group may have begun with {@code self}, and else none. The initial members alone do not
+     * show that, because a program may also give them to a server that joins.
+     */
+    Set<RaftPeerId> foundersWith(RaftPeerId self) {
+        if (!configurations.isEmpty() && (!configurations.get(0).has(self) || hasAddedAgain(self))) {
+            return Set.of();
+        }
+        // A restart loses the initial members.
+        boolean mayHaveHadPeers = !isNew || !initial.voters().isEmpty();
+        return Trail.ids(mayHaveHadPeers && !firstVoters().isEmpty() ? firstVoters() : initial.voters());
+    }
+
     /** The voters of the newest configuration in the log. */
     List<RaftPeer> lastVoters() {
         return configurations.isEmpty() ? List.of() : newest().voters();
@@ -175,6 +189,10 @@ public record ApplicationLog(
             }
         }
         return removals;
+    }
+
+    boolean mentions(RaftPeerId server) {
+        return configurations.stream().anyMatch(each -> each.has(server));
     }
 
     /** Returns true if {@code self} has been a member since the group began. */
@@ -312,7 +330,6 @@ public record ApplicationLog(
      */
     boolean showsAdditionOf(RaftPeerId self) {
         boolean mayBeEarlier = isNew && !isCaughtUp && initial.voters().isEmpty() && hasAlwaysHad(self);
-        return Trail.ids(initial.voters()).contains(self)
-                || (!mayBeEarlier && configurations.stream().anyMatch(each -> each.has(self)));
+        return Trail.ids(initial.voters()).contains(self) || (!mayBeEarlier && mentions(self));
     }
 }

@@ -167,8 +167,7 @@ final class Departure {
 
     /** Without confirmed files, the last voters may come from a log that ends in the middle of a replay. */
     private static boolean wasLastMember(Facts facts) {
-        Set<RaftPeerId> last = facts.record().trail().lastVoters();
-        return facts.record().ownsFiles() && last != null && last.contains(facts.self());
+        return facts.record().ownsFiles() && facts.record().trail().hasLastVoter(facts.self());
     }
 
     /**

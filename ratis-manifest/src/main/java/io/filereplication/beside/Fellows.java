@@ -107,24 +107,35 @@ final class Fellows {
         }
         return record.doubted().stream()
                 .filter(doubted -> rememberRemoval(server, doubted.trail())
-                        || rememberEnd(server, doubted.trail(), record.trail()))
+                        || rememberReturn(doubted.origin())
+                        || rememberEnd(server, doubted.trail(), record))
                 .filter(doubted -> !doubted.isConfirmed() || !disown(doubted.history()))
                 .findFirst()
                 .map(record::restoring)
                 .orElse(record);
     }
 
+    /** A founder stores nothing of its new log until the return is decided, so it may have missed a removal. */
+    private boolean rememberReturn(GroupRecord.Origin claimed) {
+        return anyRecord(each ->
+                each.origin().returns() && claimed.hasReturnedTo(each.origin().founders()));
+    }
+
     /**
      * A server has not stored its removal if it was down then, or had an older release. Weaker signs then suffice, as
      * long as no server that replies knows of other files.
      *
-     * @param present the trail of that server's new log
+     * @param record that server's present one
      */
-    private boolean rememberEnd(RaftPeerId server, Trail claimed, Trail present) {
-        if (claimed.hasRemovalOf(server) || present.changes().isEmpty() || anyRecord(GroupRecord::isConfirmed)) {
+    private boolean rememberEnd(RaftPeerId server, Trail claimed, GroupRecord record) {
+        Trail present = record.trail();
+        if (claimed.hasRemovalOf(server)
+                || present.changes().isEmpty()
+                || anyRecord(each -> each.isConfirmed() && each.history() != null)) {
             return false;
         }
-        if (anyRecord(each -> hasReturnedWithout(server, claimed, each.origin()))) {
+        boolean wasMember = rememberEarlierMembership(server, record);
+        if (wasMember && anyRecord(each -> hasReturnedWithout(server, claimed, each))) {
             return true;
         }
         long snapshot = present.changes().firstKey();
@@ -132,17 +143,41 @@ final class Fellows {
             return false; // The server has the whole log, which would show its membership.
         }
         if (claimed.lastVoters() == null) {
-            // Release 0.7.0 has stored neither changes nor founders.
-            return survey.silent().isEmpty()
+            // Release 0.7.0 has stored no changes, and the group may never have reached a founder.
+            return wasMember
+                    && survey.silent().isEmpty()
                     && survey.only(members).stream().allMatch(Referral::hasCheckedRecord)
-                    && !anyRecord(each -> !each.origin().founders().isEmpty());
+                    && !anyRecord(each -> each.origin().founders().contains(server));
         }
         return claimed.changes().higherKey(snapshot) == null
                 && anyRecord(each -> each.trail().hasLastChangeOf(claimed));
     }
 
-    private static boolean hasReturnedWithout(RaftPeerId server, Trail claimed, GroupRecord.Origin origin) {
-        return origin.returns() && !origin.founders().contains(server) && claimed.endsWith(origin.founders());
+    /** Returns true if the group knows a removal of {@code server} that ends none of the memberships in its record. */
+    private boolean rememberEarlierMembership(RaftPeerId server, GroupRecord record) {
+        if (record.trail().hasLastVoter(server) && !members.contains(server)) {
+            return false; // It has missed the end of its last membership.
+        }
+        Set<Trail.Removal> known = new HashSet<>(record.trail().removalsOf(server));
+        record.doubted().forEach(older -> known.addAll(older.trail().removalsOf(server)));
+        if (known.isEmpty()) {
+            return anyRecord(each -> each.trail().showsFormerMember(server));
+        }
+        known.add(Trail.Removal.hidden(server));
+        return anyRecord(each -> !known.containsAll(each.trail().removalsOf(server)));
+    }
+
+    private static boolean hasReturnedWithout(RaftPeerId server, Trail claimed, GroupRecord fellow) {
+        GroupRecord.Origin origin = fellow.origin();
+        return origin.returns()
+                && !origin.founders().contains(server)
+                && (claimed.endsWith(origin.founders()) || fellow.trail().hasRemovalAfter(claimed, server));
+    }
+
+    /** Returns true if a fellow was a member together with {@code server}, and knows of its removal. */
+    boolean haveSeenLeave(RaftPeerId server) {
+        return anyRecord(
+                each -> each.trail().current().contains(server) && each.trail().hasRemovalOf(server));
     }
 
     /** Includes this server's own record. Only checked records of this group count. */

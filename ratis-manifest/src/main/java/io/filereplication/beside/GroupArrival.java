@@ -35,6 +35,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class GroupArrival {
     private static final String CALL_ADD = "Unless the files follow that group, call changeMembers().add there";
+    private static final String CALL_ALLOW = ". If there never were files, call allowBootstrap() on one voter";
     /** After a recovery, members without a log may still expect the former history. */
     private static final Comparator<Referral> BY_AUTHORITY = Comparator.comparing(
                     (Referral reply) -> reply.source() == Referral.Source.RECORD)
@@ -531,6 +532,11 @@ final class GroupArrival {
                 .filter(reply -> mayHaveFiles(reply.getKey(), reply.getValue()))
                 .map(Map.Entry::getKey)
                 .toList();
+        List<RaftPeer> silent = silentFormerMembers();
+        if (!silent.isEmpty()) {
+            return Optional.of("for a reply of " + Survey.names(silent) + ", which may have them:"
+                    + " start that group's former members" + CALL_ALLOW);
+        }
         boolean isComplete = fellows.silent().isEmpty()
                 && fellows.stream().allMatch(Referral::hasTrace)
                 && !facts.firstVoters().isEmpty();
@@ -538,6 +544,7 @@ final class GroupArrival {
             return Optional.empty();
         }
         boolean isCertain = group.testify(fellows.only(Trail.ids(having)).replies()::containsValue);
+        boolean awaitsWitness = !having.isEmpty() && !fellows.silent().isEmpty();
         return Optional.of("until they add this node"
                 + (record.origin().hasJoined()
                         ? ", which first started without peers, or with peers that have left"
@@ -546,7 +553,22 @@ final class GroupArrival {
                         ? ". No voter of that group has them"
                         : (isCertain ? ". They are on " : ". They may be on ") + Survey.names(having))
                 + ", so keep that group's former members running. " + CALL_ADD
-                + (isCertain ? "" : ". If there never were files, call allowBootstrap() on one voter"));
+                + (isCertain || awaitsWitness ? "" : CALL_ALLOW));
+    }
+
+    /**
+     * A server that has joined with all peers needs no proof that the group has no files, because the program may be
+     * introducing the plugin. It still waits for the members that a fellow has seen leave, unless one lacks the plugin.
+     */
+    private List<RaftPeer> silentFormerMembers() {
+        if (record.origin().hasJoined()
+                || record.origin().founders().isEmpty()
+                || fellows.stream().anyMatch(reply -> reply.source() == Referral.Source.NO_PLUGIN)) {
+            return List.of();
+        }
+        return fellows.silent().keySet().stream()
+                .filter(server -> group.haveSeenLeave(server.getId()))
+                .toList();
     }
 
     private static boolean isAboutToBootstrap(Referral reply) {
@@ -586,11 +608,16 @@ final class GroupArrival {
     private Optional<RaftPeer> founderAmong(List<RaftPeer> voters) {
         return fellows
                 .servers(reply -> reply.runsApplication()
-                        && !reply.record().origin().founders().isEmpty()
+                        && mayHaveBegunWith(reply.record().origin().founders())
                         && !reply.record().origin().hasJoined())
                 .stream()
                 .filter(voters::contains)
                 .findFirst();
+    }
+
+    private boolean mayHaveBegunWith(Set<RaftPeerId> founders) {
+        return !founders.isEmpty()
+                && (facts.firstVoters().isEmpty() || founders.equals(Trail.ids(facts.firstVoters())));
     }
 
     private List<RaftPeer> otherVoters() {

@@ -72,6 +72,10 @@ public record GroupRecord(
             return isUnchecked && !returns;
         }
 
+        boolean hasReturnedTo(Set<RaftPeerId> voters) {
+            return (returns || hadReturned) && founders.equals(voters);
+        }
+
         Origin checked() {
             return new Origin(false, hasJoined, founders, returns, hadReturned);
         }
@@ -223,16 +227,12 @@ public record GroupRecord(
 
     /** Finds out if the rest of this record is about the group that has this log. */
     private GroupRecord checked(RaftPeerId self, ApplicationLog log, boolean isRemoved) {
-        Set<RaftPeerId> founders = Trail.ids(log.initial().voters());
-        if (founders.isEmpty() && !log.isNew() && log.hasAlwaysHad(self)) {
-            founders = Trail.ids(log.firstVoters()); // A restart has lost the initial members.
-        }
-        // A listener gets the voters as its peers whenever it joins, which must not replace its vote as a founder.
-        if (trail.endsWith(founders) && (founders.contains(self) || !origin.hadReturned())) {
-            return with(Origin.returningTo(founders));
-        }
         if (!log.isCaughtUp() && !isRemoved) {
-            return this;
+            return this; // The start of a replay can look like a return.
+        }
+        Set<RaftPeerId> founders = log.foundersWith(self);
+        if (trail.endsWith(founders)) {
+            return with(Origin.returningTo(founders));
         }
         if (log.mayContinue(trail.changes(), self)) {
             if (!isRemoved) {
@@ -253,8 +253,12 @@ public record GroupRecord(
     /** Begins the record of another group. This one stays among the doubted ones if the group could confirm it. */
     GroupRecord ofEarlierGroup(RaftPeerId self) {
         List<GroupRecord> more = new ArrayList<>(doubted);
+        if (trail.hasLastVoter(self)) {
+            // A removal that only the group remembers may end this membership, so it proves no older one.
+            more.replaceAll(older -> older.with(older.trail.withoutLastVoters()));
+        }
         boolean claimsFiles = isConfirmed && history != null && trail.mayReturn();
-        if ((claimsFiles || trail.hasRemovalOf(self)) && more.size() < MAX_DOUBTED) {
+        if ((claimsFiles || trail.hasRemovalOf(self) || origin.hadReturned()) && more.size() < MAX_DOUBTED) {
             more.add(doubting(List.of()));
         }
         return new GroupRecord(state, trail.ofEarlierGroup(), history, false, Origin.JOINED, more);
@@ -273,9 +277,10 @@ public record GroupRecord(
 
     /** A founder may bootstrap the file group, unless at least half of the founders have left. */
     private Origin originIn(RaftPeerId self, ApplicationLog log) {
+        boolean hasPast = history != null || !trail.former().isEmpty() || !doubted.isEmpty();
         boolean isFounder = origin.founders().isEmpty()
                 && !log.initial().voters().isEmpty()
-                && (trail.former().isEmpty() ? !log.hasAddedAgain(self) : log.hasAlwaysHad(self));
+                && (hasPast ? log.hasAlwaysHad(self) : !log.hasAddedAgain(self));
         Set<RaftPeerId> founders = isFounder ? Trail.ids(log.initial().voters()) : origin.founders();
         long staying = log.lastVoters().stream()
                 .filter(voter -> founders.contains(voter.getId()))

@@ -7,6 +7,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
+import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 
@@ -31,10 +32,8 @@ final class GroupReturn {
     /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */
     Step decide() {
         Set<RaftPeerId> founders = record.origin().founders();
-        if (record.trail().lastVoters() != null
-                && !facts.firstVoters().isEmpty()
-                && !founders.equals(Trail.ids(facts.firstVoters()))) {
-            return new Step.Store(record.withoutReturn()); // This server joins, and has got the voters as its peers.
+        if (!facts.firstVoters().isEmpty() && !founders.equals(Trail.ids(facts.firstVoters()))) {
+            return new Step.Store(record.withoutReturn()); // Release 0.8.0 has mistaken an addition for a return.
         }
         int agreeing = founders.contains(self) ? 1 : 0;
         List<RaftPeer> undecided = new ArrayList<>(fellows.silent().keySet());
@@ -78,19 +77,17 @@ final class GroupReturn {
         if (reply.source() == Referral.Source.MEMBERS) {
             return reply.runsApplication() && reply.hasLog();
         }
-        GroupRecord.Origin origin = reply.record().origin();
-        boolean hasSameFounders = origin.founders().equals(record.origin().founders());
-        return origin.returns()
-                ? reply.runsApplication() || hasSameFounders
-                : origin.hadReturned()
-                        && hasSameFounders
-                        && hasHadThisLog(server, reply.record().trail());
-    }
-
-    private boolean hasHadThisLog(RaftPeerId server, Trail other) {
+        GroupRecord other = reply.record();
+        Set<RaftPeerId> founders = record.origin().founders();
+        if (other.origin().returns()) {
+            return reply.runsApplication() || other.origin().hasReturnedTo(founders);
+        }
+        // A founder that was removed and added again has given its vote in its former log.
         ApplicationLog log = facts.local().log();
-        return group.rememberRemoval(server, other)
-                || (log != null && log.confirmsMoreOf(other.changes(), Trail.EMPTY.changes()));
+        return Stream.concat(Stream.of(other), other.doubted().stream())
+                .filter(each -> each.origin().hasReturnedTo(founders))
+                .anyMatch(each ->
+                        group.rememberRemoval(server, each.trail()) || (log != null && !log.hasAlwaysHad(server)));
     }
 
     /**

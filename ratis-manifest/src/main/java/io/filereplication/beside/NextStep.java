@@ -45,16 +45,18 @@ final class NextStep {
     }
 
     private static Step whileServing(Facts facts, Replica files) {
-        if (facts.kind() == LocalGroup.Kind.MANAGED && (!facts.record().ownsFiles() || isStranded(facts, files))) {
+        if (facts.kind() == LocalGroup.Kind.MANAGED && !facts.record().ownsFiles()) {
             return new Step.Open();
         }
         if (facts.local().isPaused() && files.index() >= 0) {
             return new Step.ResumeElections();
         }
         boolean lacksHistory = files.index() < 0 || facts.record().history() == null;
-        return lacksHistory && files.phase() != Replica.Phase.STARTING
+        Step step = lacksHistory && files.phase() != Replica.Phase.STARTING
                 ? GroupArrival.beforeFirstCommit(facts, files)
                 : new Step.Wait(paceOf(facts, files));
+        // The history comes first, because a log without one may reject its leader after each start.
+        return step instanceof Step.Wait && isStranded(facts, files) ? new Step.Open() : step;
     }
 
     /**
@@ -64,6 +66,7 @@ final class NextStep {
     private static boolean isStranded(Facts facts, Replica files) {
         Survey survey = facts.survey();
         if (survey == null
+                || facts.kind() != LocalGroup.Kind.MANAGED
                 || files.phase() != Replica.Phase.CLOSED
                 || files.members().find(facts.self()) != null) {
             return false;

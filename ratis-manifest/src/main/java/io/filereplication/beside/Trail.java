@@ -45,7 +45,12 @@ record Trail(
     }
 
     /** Identifies the configuration of the application's group that has begun to remove a voter. */
-    record Removal(RaftPeerId server, long index, int fingerprint) {}
+    record Removal(RaftPeerId server, long index, int fingerprint) {
+        /** A snapshot covers that configuration. */
+        static Removal hidden(RaftPeerId server) {
+            return new Removal(server, -1, 0);
+        }
+    }
 
     static Set<RaftPeerId> ids(Collection<RaftPeer> servers) {
         return servers.stream().map(RaftPeer::getId).collect(Collectors.toSet());
@@ -99,7 +104,18 @@ record Trail(
     /** Adds everything that a log of the application's group shows. */
     Trail with(ApplicationLog log, RaftPeerId self) {
         Trail seen = with(log.fellowsOf(self, index)).withEvidence(log.witnessesSince(index), log.removalsSince(index));
-        return log.configurations().isEmpty() ? seen : seen.endingWith(log);
+        return log.configurations().isEmpty()
+                ? seen
+                : seen.withHiddenRemovals(log).endingWith(log);
+    }
+
+    private Trail withHiddenRemovals(ApplicationLog log) {
+        return withEvidence(
+                Set.of(),
+                current().stream()
+                        .filter(server -> log.isCaughtUp() && !log.mentions(server) && !hasRemovalOf(server))
+                        .map(Removal::hidden)
+                        .collect(Collectors.toSet()));
     }
 
     /** Adds an older trail of the same group. Its servers are among the addresses of this one. */
@@ -122,21 +138,47 @@ record Trail(
 
     /** Returns true if this trail has the last change in which {@code older} has seen {@code self} as a voter. */
     boolean repeatsEndOf(Trail older, RaftPeerId self) {
-        return sharesRemovalOf(self, older)
-                || (older.lastVoters != null && older.lastVoters.contains(self) && hasLastChangeOf(older));
+        return sharesRemovalOf(self, older) || (older.hasLastVoter(self) && hasLastChangeOf(older));
     }
 
     boolean hasLastChangeOf(Trail other) {
         return !other.changes.isEmpty() && changes.entrySet().contains(other.changes.lastEntry());
     }
 
+    List<Removal> removalsOf(RaftPeerId server) {
+        return removals.stream()
+                .filter(removal -> removal.server().equals(server))
+                .toList();
+    }
+
     boolean hasRemovalOf(RaftPeerId server) {
-        return removals.stream().anyMatch(removal -> removal.server().equals(server));
+        return !removalsOf(server).isEmpty();
+    }
+
+    /** Release 0.7.0 has stored no removals, but its trail ends before the upgrade. */
+    boolean showsFormerMember(RaftPeerId server) {
+        return hasRemovalOf(server) || (lastVoters == null && current().contains(server));
     }
 
     boolean sharesRemovalOf(RaftPeerId server, Trail other) {
-        return removals.stream()
-                .anyMatch(removal -> removal.server().equals(server) && other.removals.contains(removal));
+        return !Collections.disjoint(removalsOf(server), other.removals);
+    }
+
+    /** Returns true if this trail has a later change that removes only {@code server} from the {@code older} voters. */
+    boolean hasRemovalAfter(Trail older, RaftPeerId server) {
+        if (older.lastVoters == null) {
+            return false;
+        }
+        Set<RaftPeerId> remaining = new HashSet<>(older.lastVoters);
+        remaining.remove(server);
+        int fingerprint = ApplicationLog.Configuration.fingerprintOf(remaining, older.lastVoters);
+        return removalsOf(server).stream()
+                .anyMatch(removal ->
+                        removal.fingerprint() == fingerprint && older.changes.ceilingKey(removal.index()) == null);
+    }
+
+    boolean hasLastVoter(RaftPeerId server) {
+        return lastVoters != null && lastVoters.contains(server);
     }
 
     private Trail endingWith(ApplicationLog log) {

@@ -4,44 +4,21 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.membership.GroupMembers;
 import java.time.Duration;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.SplittableRandom;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
-import org.apache.ratis.protocol.RaftPeerId;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Rare sequences that {@link GroupSimulation} has found. They are scripted, because each change alters its seeds. */
-class InterruptedArrivalTest {
-    /** In virtual time. */
-    private static final Duration TIMEOUT = Duration.ofMinutes(1);
-
-    /** The owners of these servers take no step, as if they were slow. Their Raft groups keep running. */
-    private final Set<RaftPeerId> stalled = new HashSet<>();
-
-    private final FakeCluster cluster = new FakeCluster(
-            new SplittableRandom(1),
-            facts -> stalled.contains(facts.self()) ? new Step.Wait(Step.Pace.NEVER) : NextStep.of(facts));
-    private final FakeServer n1 = cluster.servers.get(0);
-    private final FakeServer n2 = cluster.servers.get(1);
-    private final FakeServer n3 = cluster.servers.get(2);
-
-    @BeforeEach
-    void disableRandomFaults() {
-        cluster.hasFaults = false;
-    }
-
+class InterruptedArrivalTest extends ScriptedCluster {
     @Test
     void aLogThatWasNeverCheckedDoesNotBringBackTheFilesOfAnEarlierGroup() {
         create(n1, n2);
@@ -140,9 +117,9 @@ class InterruptedArrivalTest {
         delete(n1, n2, n3);
 
         add(n1, voters(n1, n2, n3));
+        add(n2, voters(n1, n2, n3));
         await(() -> n1.stored.origin().returns());
         stalled.add(n1.peer.getId());
-        add(n2, voters(n1, n2, n3));
         add(n3, voters(n1, n2, n3));
         configure(n1, n2);
         remove(n3);
@@ -663,27 +640,6 @@ class InterruptedArrivalTest {
         assertServesGroup(n3);
     }
 
-    @Test
-    void theOnlyCopyIsUsedIfItsServerHasMissedItsRemovalAndJoinsThroughASnapshot() {
-        create(n1);
-        assertServesGroup(n1);
-        stalled.add(n1.peer.getId());
-        for (FakeServer server : List.of(n2, n3)) {
-            server.isCutOff = true;
-            add(server, voters());
-        }
-        configure(n1, n2, n3);
-        remove(n1);
-        configure(n2, n3);
-        takeSnapshot(n2, n3);
-
-        add(n1, voters());
-        configure(n1, n2, n3);
-        resume(n2, n3);
-
-        assertServesGroup(n2);
-    }
-
     @ParameterizedTest
     @CsvSource({"0.7.0, false", "0.7.0, true", "0.8.0, false", "0.8.0, true"})
     void theOnlyCopyIsUsedIfAnOlderReleaseHasSeenTheRemovalOfItsServer(String release, boolean returns) {
@@ -794,6 +750,38 @@ class InterruptedArrivalTest {
         n2.owner.allowBootstrap(FakeCluster.ID);
 
         assertServesGroup(n2);
+    }
+
+    @Test
+    void theRemovalOfAFounderThatWasNeverReachedDoesNotConfirmItsEarlierFiles() {
+        leaveEarlierFilesOnN1(2, false);
+        cluster.servers.forEach(server -> server.isCutOff = true);
+        createWithoutReachingN1();
+        configure(n2);
+        remove(n3);
+        remove(n2);
+        create(n2);
+
+        add(n1, voters());
+        configure(n1, n2);
+        resume(n1, n2, n3);
+
+        assertServesGroup(n1);
+    }
+
+    @Test
+    void anInvitedServerThatHasOnlyTheFirstEntryLearnsTheHistoryAlthoughRatisClosesItsGroup() {
+        inheritOnlyCopy(n2, n1);
+        n3.isCutOff = true;
+        add(n3, voters());
+        configure(n2, n3);
+        await(() -> n3.files() != null);
+        n3.filesLog.last = n2.filesLog.last.at(0);
+        n3.filesLog.committed = n3.filesLog.last;
+        await(() -> n3.files().isClosed);
+        resume(n3);
+
+        assertServesGroup(n3);
     }
 
     @Test
@@ -959,17 +947,6 @@ class InterruptedArrivalTest {
         server.start();
     }
 
-    /** The next group with this id must begin without files. */
-    private void forgetFiles() {
-        cluster.acknowledged.clear();
-        cluster.allowed.clear();
-    }
-
-    private void resume(FakeServer... cutOff) {
-        stalled.clear();
-        Stream.of(cutOff).forEach(server -> server.isCutOff = false);
-    }
-
     private void abortAdditionAndKeepDirectory(FakeServer server) {
         add(server, voters());
         FakeRaft.Log directory = server.applicationLog;
@@ -977,82 +954,7 @@ class InterruptedArrivalTest {
         server.applicationLog = directory;
     }
 
-    private static void takeSnapshot(FakeServer... servers) {
-        Stream.of(servers).map(server -> server.applicationLog).forEach(log -> log.start = log.committed.index);
-    }
-
     private static boolean hasHistoryEntry(FakeServer server) {
         return server.filesLog != null && server.filesLog.last != null && server.filesLog.last.history != null;
-    }
-
-    /** The server accepts a put, and then has exactly the acknowledged files of the present group. */
-    private void assertServesGroup(FakeServer server) {
-        await(() -> cluster.put(server));
-        cluster.time.pass(Duration.ofSeconds(5));
-        assertThat(server.filesLog.files()).isEqualTo(server.root).isEqualTo(cluster.acknowledged);
-    }
-
-    private void create(FakeServer... servers) {
-        Stream.of(servers).forEach(server -> add(server, voters(servers)));
-        configure(servers);
-    }
-
-    private void add(FakeServer server, GroupMembers peers) {
-        server.add(peers, false);
-        await(server::isReady);
-    }
-
-    private void configure(FakeServer... servers) {
-        configure(voters(servers));
-    }
-
-    private void configure(GroupMembers next) {
-        cluster.layout = next;
-        await(() -> {
-            cluster.application.members.values().stream()
-                    .filter(member ->
-                            member.isStable() && !member.members().now().isSame(next))
-                    .forEach(leader -> leader.change(next));
-            return next.all().stream()
-                    .map(cluster::server)
-                    .map(FakeServer::application)
-                    .allMatch(member -> member.hasCommittedMembers()
-                            && member.members().now().isSame(next));
-        });
-    }
-
-    private void restart(FakeServer server) {
-        server.stop();
-        server.start();
-        await(server::isReady);
-    }
-
-    private void remove(FakeServer server) {
-        await(server.owner.note(FakeCluster.ID, true)::isDone);
-        cluster.application.stop(server.peer);
-        server.applicationLog = null;
-    }
-
-    /** Removes the group from its last servers, and lets all owners finish their steps. */
-    private void delete(FakeServer... servers) {
-        Stream.of(servers).forEach(this::remove);
-        stalled.clear();
-        awaitRest();
-    }
-
-    private void awaitRest() {
-        await(() ->
-                cluster.servers.stream().allMatch(server -> server.owner.ids().isEmpty()));
-    }
-
-    private void await(BooleanSupplier condition) {
-        assertThat(cluster.time.runUntil(condition, TIMEOUT))
-                .as(cluster::describe)
-                .isTrue();
-        assertThat(cluster.violation()).as(cluster::describe).isEmpty();
-    }
-
-    private static GroupMembers voters(FakeServer... servers) {
-        return new GroupMembers(Stream.of(servers).map(server -> server.peer).toList(), List.of());
     }
 }

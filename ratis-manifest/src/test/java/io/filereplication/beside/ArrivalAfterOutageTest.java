@@ -1,0 +1,172 @@
+package io.filereplication.beside;
+
+import static org.assertj.core.api.Assertions.assertThatCode;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Searches {@link OutageScript}s, and repeats those that have found a fault. */
+class ArrivalAfterOutageTest {
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "create1 put delete upgrade stall2 create2 restart snapshot join1",
+                "create123 put delete upgrade deleteFiles23 cut create23 return join1",
+                "create12 put delete upgrade deleteFiles2 stall2 create2 return join1",
+                "create12 put join3 delete upgrade cut create14 leave4 return join3",
+                "create12 put delete upgrade cut create23 leave2 join2 join1 leave3 leave1 return",
+                "create3 put join2 join1 delete create1 put cut join3 snapshot return join2 leaveWhileDown2"
+            })
+    void theFilesOfAnEarlierGroupStayOut(String steps) {
+        assertRecoversFrom(steps);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "create1 put joinWithPeers4 leave4 cut restart return joinWithPeers4 leave1 joinWithPeers1",
+                "create1 put cut stall1 joinWithPeers2 joinWithPeers3 leave1 healWithout1",
+                "create1 put cut stall1 join2 leave1 upgrade snapshot joinWithPeers1",
+                "create23 put join1 delete create2 cut joinWithPeers1 snapshot joinWithPeers3 leave2 return",
+                "create2 put join4 join1 delete cut create14 restart snapshot snapshot joinWithPeers2"
+                        + " leaveWhileDown1 joinWithPeers1",
+                "create123 put leave2 join2 delete cut create13 joinWithPeers4 leave4 snapshot joinWithPeers2"
+                        + " leaveWhileDown3"
+            })
+    void aServerThatJoinsWithAllPeersIsNoFounder(String steps) {
+        assertRecoversFrom(steps);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "create1 put join2 leave2 cut join4 return snapshot join2 leave1 join1 snapshot restart",
+                "create13 put cut return leave1 snapshot join1 restart",
+                "create12 put cut return join4 leave4 snapshot join4 leaveWhileDown1 join1",
+                "create2 put cut restart join3 restart return join1 leaveWhileDown3 snapshot join3 leave3"
+            })
+    void aFounderThatIsAddedAgainStillConfirmsTheReturn(String steps) {
+        assertRecoversFrom(steps);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "create1 put cut stall1 join2 join3 leaveWhileDown1 snapshot join1",
+                "create1 put cut stall1 join2 join3 leaveWhileDown1 return join1",
+                "create1 put cut stall1 join2 leave1 snapshot upgrade join1",
+                "create1 put cut stall1 join4 leave1 join2 leave4 snapshot upgrade join1 leave2"
+            })
+    void theOnlyCopyIsUsedIfItsServerHasNotStoredItsRemoval(String steps) {
+        assertRecoversFrom(steps);
+    }
+
+    private static void assertRecoversFrom(String steps) {
+        OutageScript script = new OutageScript();
+        script.run(steps);
+        script.assertRecovers();
+    }
+
+    @Test
+    @Tag("slow")
+    void theGroupRecoversInManySeeds() {
+        long first = Long.getLong("beside.first", 1);
+        for (long seed = first; seed < first + Integer.getInteger("beside.seeds", 500); seed++) {
+            RandomProgram program = new RandomProgram(seed);
+            assertThatCode(program::run).as("seed %d: %s", seed, program.script).doesNotThrowAnyException();
+        }
+    }
+
+    /** Takes up to ten steps during an outage, half of the time after an earlier group has had the same id. */
+    static final class RandomProgram {
+        final OutageScript script = new OutageScript();
+        private final List<FakeServer> servers = script.cluster.servers.subList(0, 4);
+        private final SplittableRandom random;
+        private final String join;
+
+        RandomProgram(long seed) {
+            random = new SplittableRandom(seed);
+            join = random.nextInt(3) == 0 ? "joinWithPeers" : "join";
+        }
+
+        void run() {
+            take("create", someServers());
+            script.run("put");
+            for (int steps = random.nextInt(3); steps > 0; steps--) {
+                changeMembers();
+            }
+            if (random.nextBoolean()) {
+                useIdAgain();
+            } else {
+                script.run(random.nextInt(3) == 0 ? "cut upgrade" : "cut");
+            }
+            for (int steps = 3 + random.nextInt(8); steps > 0; steps--) {
+                if (random.nextInt(3) == 0) {
+                    script.run(oneOf(List.of("snapshot", "snapshot", "return", "restart")));
+                } else {
+                    changeMembers();
+                }
+            }
+            if (random.nextBoolean()) {
+                take("healWithout", List.of(oneOf(servers)));
+            }
+            script.assertRecovers();
+        }
+
+        private void useIdAgain() {
+            script.run(random.nextInt(3) == 0 ? "delete upgrade" : "delete");
+            List<FakeServer> founders = someServers();
+            Set<RaftPeerId> ids =
+                    founders.stream().map(server -> server.peer.getId()).collect(Collectors.toSet());
+            // The files would return on their last members.
+            take(
+                    "deleteFiles",
+                    servers.stream()
+                            .filter(server -> random.nextInt(3) == 0
+                                    || (founders.contains(server)
+                                            && server.stored.trail().endsWith(ids)))
+                            .toList());
+            boolean getsFile = random.nextBoolean();
+            script.run(getsFile ? "create" + numbersOf(founders) + " put cut" : "cut create" + numbersOf(founders));
+        }
+
+        private void changeMembers() {
+            List<FakeServer> members = List.of(script.members());
+            List<FakeServer> candidates = new ArrayList<>(servers);
+            candidates.removeIf(server -> members.equals(List.of(server)));
+            FakeServer server = oneOf(candidates);
+            String leave = members.size() > 2 && random.nextBoolean() ? "leaveWhileDown" : "leave";
+            take(members.contains(server) ? leave : join, List.of(server));
+        }
+
+        private void take(String verb, List<FakeServer> objects) {
+            script.run(verb + numbersOf(objects));
+        }
+
+        private String numbersOf(List<FakeServer> objects) {
+            return objects.stream()
+                    .map(server -> Integer.toString(servers.indexOf(server) + 1))
+                    .collect(Collectors.joining());
+        }
+
+        private List<FakeServer> someServers() {
+            return Stream.generate(() -> oneOf(servers))
+                    .limit(1 + random.nextInt(3))
+                    .distinct()
+                    .toList();
+        }
+
+        private <T> T oneOf(List<T> items) {
+            return items.get(random.nextInt(items.size()));
+        }
+    }
+}

@@ -1,0 +1,146 @@
+package io.filereplication.beside;
+
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * A program that changes its group while no referral arrives. Its steps are words, followed by the numbers of their
+ * servers. For example, {@code create1 put cut join2 leave1} moves a group with one file from n1 to n2.
+ */
+final class OutageScript extends ScriptedCluster {
+    /** Longer than the interval of the inspections. */
+    private static final Duration PAUSE = Duration.ofMillis(1_200);
+
+    private static final Duration LONG_PAUSE = Duration.ofSeconds(12);
+
+    private final List<FakeServer> members = new ArrayList<>();
+    private final List<String> steps = new ArrayList<>();
+
+    void run(String script) {
+        for (String step : script.split(" ", -1)) {
+            steps.add(step);
+            cluster.trace("program", step);
+            List<FakeServer> servers = step.chars()
+                    .filter(Character::isDigit)
+                    .mapToObj(digit -> cluster.servers.get(digit - '1'))
+                    .toList();
+            take(step.substring(0, step.length() - servers.size()), servers);
+            cluster.time.pass(PAUSE);
+        }
+    }
+
+    private void take(String verb, List<FakeServer> servers) {
+        switch (verb) {
+            case "create" -> createNew(servers);
+            case "put" -> assertServesGroup(members.get(0));
+            case "join" -> join(servers.get(0), false);
+            case "joinWithPeers" -> join(servers.get(0), true);
+            case "leave" -> leave(servers.get(0), false);
+            case "leaveWhileDown" -> leave(servers.get(0), true);
+            case "snapshot" -> takeSnapshot(members());
+            case "return" -> removeAndAddAgain();
+            case "delete" -> deleteGroup();
+            case "deleteFiles" -> servers.forEach(this::deleteFiles);
+            case "restart" -> restartAll();
+            case "upgrade" -> upgradeAll();
+            case "cut" -> cluster.servers.forEach(server -> server.isCutOff = true);
+            case "stall" -> stalled.add(servers.get(0).peer.getId());
+            case "healWithout" -> healWithout(servers.get(0));
+            default -> throw new IllegalArgumentException("Unknown step: " + verb);
+        }
+    }
+
+    /** Ends the outage, and checks that the group has exactly its own files. */
+    void assertRecovers() {
+        heal();
+        FakeServer voter = members.get(0);
+        if (cluster.allowed.isEmpty() && !cluster.time.runUntil(() -> cluster.put(voter), LONG_PAUSE)) {
+            voter.owner.allowBootstrap(FakeCluster.ID); // The group has moved before it had files.
+        }
+        assertServesGroup(voter);
+    }
+
+    FakeServer[] members() {
+        return members.toArray(FakeServer[]::new);
+    }
+
+    private void createNew(List<FakeServer> founders) {
+        forgetFiles();
+        cluster.isDeleted = false;
+        members.addAll(founders);
+        create(members());
+    }
+
+    private void join(FakeServer server, boolean getsPeers) {
+        members.add(server);
+        add(server, getsPeers ? voters(members()) : voters());
+        configure(members());
+    }
+
+    private void leave(FakeServer server, boolean isDown) {
+        members.remove(server);
+        if (isDown) {
+            server.stop();
+        }
+        configure(members());
+        if (isDown) {
+            restart(server);
+        }
+        remove(server);
+    }
+
+    private void removeAndAddAgain() {
+        members.forEach(this::remove);
+        cluster.time.pass(Duration.ofSeconds(3));
+        create(members());
+    }
+
+    private void deleteGroup() {
+        heal();
+        cluster.layout = voters();
+        cluster.isDeleted = true;
+        delete(members());
+        members.clear();
+    }
+
+    private void deleteFiles(FakeServer server) {
+        await(server.owner.delete(server.new Group(false), false, () -> true)::isDone);
+    }
+
+    private void restartAll() {
+        cluster.servers.forEach(this::restart);
+        configure(members());
+    }
+
+    /** Restarts all servers with as much of their records as release 0.7.0 stores. */
+    private void upgradeAll() {
+        for (FakeServer server : cluster.servers) {
+            server.stop();
+            GroupRecord record = server.stored;
+            if (!record.trail().addresses().isEmpty()) {
+                boolean hasFiles = server.filesLog != null || server.hasSeenEstablished;
+                server.stored = RecordFormat.ofEarlierRelease(record.trail().servers(), hasFiles, null)
+                        .in(record.state() == GroupRecord.State.LEFT ? GroupRecord.State.UNUSED : record.state())
+                        .with(record.origin().hasJoined() ? GroupRecord.Origin.JOINED : GroupRecord.Origin.UNKNOWN);
+            }
+        }
+        restartAll();
+    }
+
+    private void healWithout(FakeServer server) {
+        server.stop();
+        heal();
+        cluster.time.pass(LONG_PAUSE);
+        restart(server);
+    }
+
+    private void heal() {
+        resume(cluster.servers.toArray(FakeServer[]::new));
+    }
+
+    @Override
+    public String toString() {
+        return String.join(" ", steps);
+    }
+}
