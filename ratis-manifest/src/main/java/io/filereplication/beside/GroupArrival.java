@@ -36,6 +36,7 @@ import org.jspecify.annotations.Nullable;
 final class GroupArrival {
     private static final String CALL_ADD = "Unless the files follow that group, call changeMembers().add there";
     private static final String CALL_ALLOW = ". If there never were files, call allowBootstrap() on one voter";
+    private static final String UNTIL_NAMED = "until a member names their history";
     /** After a recovery, members without a log may still expect the former history. */
     private static final Comparator<Referral> BY_AUTHORITY = Comparator.comparing(
                     (Referral reply) -> reply.source() == Referral.Source.RECORD)
@@ -92,10 +93,14 @@ final class GroupArrival {
         return facts.hasLogOfGroup() ? Optional.empty() : new GroupArrival(facts).identify();
     }
 
-    /** The step that checks the record after an aborted addition, so that its referral counts again. Needs a survey. */
+    /** The step that checks the record after the group has left, so that its referral counts again. Needs a survey. */
     static Optional<Step> checkFormerMember(Facts facts) {
         GroupArrival arrival = new GroupArrival(facts);
-        return facts.record().origin().isUndecided() && arrival.isKnownAsFormerMember()
+        GroupRecord.Origin origin = facts.record().origin();
+        if (origin.isUnchecked() && origin.returns()) {
+            return Optional.of(arrival.groupReturn.decide()).filter(Step.Store.class::isInstance);
+        }
+        return origin.isUndecided() && arrival.isKnownAsFormerMember()
                 ? Optional.of(arrival.acceptRecord())
                 : Optional.empty();
     }
@@ -321,6 +326,12 @@ final class GroupArrival {
 
     /** The group's files may still be on a former member. One that has seen more of this log has the right history. */
     private boolean continuesIn(ApplicationLog log) {
+        if (record.history() != null && !record.trail().mayReturn()) {
+            return false; // If these files belong to the group, another server knows that.
+        }
+        if (!log.hasAddedAgain(self)) {
+            return record.isContinuedByPending(self) && !isDisowned();
+        }
         boolean hasMissedReturn = fellows.stream()
                 .map(reply -> reply.record().origin())
                 .anyMatch(origin -> (origin.returns() || origin.hadReturned())
@@ -357,6 +368,10 @@ final class GroupArrival {
                 return start(each.all(), true);
             }
         }
+        if (!record.ownsFiles() && record.hasPast()) {
+            // An empty log without members or a history would also accept the leader of the earlier group.
+            return waitFor(UNTIL_NAMED);
+        }
         if (isMember() && (!known.isEmpty() || facts.requests().contains(Facts.Request.INVITATION))) {
             return awaitAddition();
         }
@@ -386,9 +401,7 @@ final class GroupArrival {
     private Step withoutHistory() {
         boolean hasSeenFiles = record.ownsFiles() && stored == LocalGroup.Stored.MARKER;
         if (hasSeenFiles || fellows.stream().anyMatch(GroupArrival::hasUnnamedFiles)) {
-            return stored == LocalGroup.Stored.LOG
-                    ? waitFor("until a member names their history")
-                    : join(GroupArrival::hasUnnamedFiles);
+            return stored == LocalGroup.Stored.LOG ? waitFor(UNTIL_NAMED) : join(GroupArrival::hasUnnamedFiles);
         }
         if (!isMember()) {
             // A file group that began with this server may need its vote, whatever the application has done since.
@@ -606,17 +619,18 @@ final class GroupArrival {
 
     /** Another voter that may bootstrap without the replies of former members. */
     private Optional<RaftPeer> founderAmong(List<RaftPeer> voters) {
-        return fellows
-                .servers(reply -> reply.runsApplication()
-                        && mayHaveBegunWith(reply.record().origin().founders())
-                        && !reply.record().origin().hasJoined())
-                .stream()
+        return fellows.servers(reply -> reply.runsApplication() && mayBeFounder(reply.record())).stream()
                 .filter(voters::contains)
                 .findFirst();
     }
 
-    private boolean mayHaveBegunWith(Set<RaftPeerId> founders) {
-        return !founders.isEmpty()
+    /** The counterpart of {@link #isFounder}. A server that has joined with all peers has stored them as founders. */
+    private boolean mayBeFounder(GroupRecord other) {
+        Set<RaftPeerId> founders = other.origin().founders();
+        Map<Long, Integer> changes = other.trail().changes();
+        return !other.origin().hasJoined()
+                && !founders.isEmpty()
+                && (changes.isEmpty() || changes.containsKey(0L))
                 && (facts.firstVoters().isEmpty() || founders.equals(Trail.ids(facts.firstVoters())));
     }
 

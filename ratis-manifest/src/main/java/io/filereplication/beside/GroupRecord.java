@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  * @param isConfirmed true if that history is the one of the application's group, as of the last checked log
  * @param doubted the records of this server's last memberships, the oldest first, which may be about an earlier group.
  *     {@link Fellows} can restore them until the server has the group's files
+ * @param pending the trail of the new log while the rest is unchecked, so that a snapshot cannot hide its members
  */
 public record GroupRecord(
         State state,
@@ -26,10 +27,11 @@ public record GroupRecord(
         @Nullable UUID history,
         boolean isConfirmed,
         Origin origin,
-        List<GroupRecord> doubted) {
+        List<GroupRecord> doubted,
+        Trail pending) {
     /** The record of a server that has stored nothing. */
     public static final GroupRecord NONE =
-            new GroupRecord(State.UNUSED, Trail.EMPTY, null, false, Origin.UNKNOWN, List.of());
+            new GroupRecord(State.UNUSED, Trail.EMPTY, null, false, Origin.UNKNOWN, List.of(), Trail.EMPTY);
 
     /** Limits the size of a record. */
     static final int MAX_DOUBTED = 8;
@@ -89,6 +91,11 @@ public record GroupRecord(
         return isConfirmed && !origin.isUnchecked();
     }
 
+    /** Returns true if a record that does not {@linkplain #ownsFiles own files} may have had an earlier group. */
+    boolean hasPast() {
+        return history != null || !trail.former().isEmpty() || !doubted.isEmpty();
+    }
+
     /** Returns true if this server had a log of that history when it founded a new group. */
     boolean disowns(RaftPeerId self, UUID other) {
         boolean hasFounded = origin.founders().contains(self)
@@ -98,31 +105,40 @@ public record GroupRecord(
         return other.equals(history) && !isConfirmed && doubted.isEmpty() && hasFounded;
     }
 
+    /** Returns true if the new log has shown this membership and its end, even if a snapshot covers both now. */
+    boolean isContinuedByPending(RaftPeerId self) {
+        return pending.hasRemovalOf(self) && pending.repeatsEndOf(trail, self);
+    }
+
     GroupRecord in(State next) {
-        return new GroupRecord(next, trail, history, isConfirmed, origin, doubted);
+        return new GroupRecord(next, trail, history, isConfirmed, origin, doubted, pending);
     }
 
     GroupRecord with(Trail next) {
-        return new GroupRecord(state, next, history, isConfirmed, origin, doubted);
+        return new GroupRecord(state, next, history, isConfirmed, origin, doubted, pending);
     }
 
     GroupRecord with(Origin next) {
-        return new GroupRecord(state, trail, history, isConfirmed, next, doubted);
+        return new GroupRecord(state, trail, history, isConfirmed, next, doubted, pending);
     }
 
     GroupRecord doubting(List<GroupRecord> next) {
-        return new GroupRecord(state, trail, history, isConfirmed, origin, next);
+        return new GroupRecord(state, trail, history, isConfirmed, origin, next, pending);
+    }
+
+    GroupRecord withPending(Trail next) {
+        return new GroupRecord(state, trail, history, isConfirmed, origin, doubted, next);
     }
 
     GroupRecord withHistory(@Nullable UUID next) {
-        return new GroupRecord(state, trail, next, isConfirmed, origin, doubted);
+        return new GroupRecord(state, trail, next, isConfirmed, origin, doubted, pending);
     }
 
     /** The application's group has the history {@code found}, or begins a new one if that is null. */
     GroupRecord confirmed(@Nullable UUID found) {
         boolean continues = found != null && found.equals(history);
         if (origin.isUnchecked() && !continues) {
-            return new GroupRecord(state, Trail.EMPTY, found, true, Origin.JOINED, List.of());
+            return new GroupRecord(state, Trail.EMPTY, found, true, Origin.JOINED, List.of(), pending);
         }
         return new GroupRecord(
                 state,
@@ -130,12 +146,13 @@ public record GroupRecord(
                 found,
                 true,
                 origin.checked(),
-                List.of());
+                List.of(),
+                pending);
     }
 
     /** This server no longer has or expects a log. */
     GroupRecord withoutFiles() {
-        return new GroupRecord(state, trail, null, false, origin, List.of());
+        return new GroupRecord(state, trail, null, false, origin, List.of(), pending);
     }
 
     /** The next group with this id does not get these files, even on their last members. */
@@ -155,8 +172,10 @@ public record GroupRecord(
      * @param mayBeAnother false if the application has fixed the files of the group
      */
     GroupRecord onNewLog(boolean mayBeAnother) {
-        boolean hasPast = isConfirmed || history != null || !trail.addresses().isEmpty();
-        return with(trail.inNewLog()).with(hasPast && mayBeAnother ? origin.unchecked() : Origin.JOINED);
+        boolean isUsed = isConfirmed || history != null || !trail.addresses().isEmpty();
+        return with(trail.inNewLog())
+                .withPending(Trail.EMPTY)
+                .with(isUsed && mayBeAnother ? origin.unchecked() : Origin.JOINED);
     }
 
     /**
@@ -202,11 +221,12 @@ public record GroupRecord(
         }
         GroupRecord next = origin.isUndecided() ? checked(self, log, isRemoved) : this;
         if (next.origin.isUnchecked() && !isRemoved) {
-            return next;
+            return log.isCaughtUp() ? next.withPending(pending.with(log, self)) : next;
         }
-        Trail seen = next.trail.with(log, self);
+        Trail seen = next.trail.followedBy(pending).with(log, self);
         // Two groups can make the same change at the same index. That change then confirms only the newer record.
         return next.with(seen)
+                .withPending(Trail.EMPTY)
                 .with(next.originIn(self, log))
                 .doubting(next.doubted.stream()
                         .filter(older -> !seen.repeatsEndOf(older.trail, self))
@@ -246,6 +266,9 @@ public record GroupRecord(
         if (log.hasAlwaysHad(self) && Trail.ids(log.firstVoters()).contains(self)) {
             return withoutClaims().ofEarlierGroup(self); // A founder has no doubt.
         }
+        if (isContinuedByPending(self) && !log.hasAddedAgain(self)) {
+            return isRemoved ? with(origin.checked()) : this;
+        }
         // A snapshot or a return can hide an earlier membership, so GroupArrival asks the other servers.
         return isConfirmed && !log.hasAlwaysHad(self) && !isRemoved ? this : ofEarlierGroup(self);
     }
@@ -258,10 +281,11 @@ public record GroupRecord(
             more.replaceAll(older -> older.with(older.trail.withoutLastVoters()));
         }
         boolean claimsFiles = isConfirmed && history != null && trail.mayReturn();
-        if ((claimsFiles || trail.hasRemovalOf(self) || origin.hadReturned()) && more.size() < MAX_DOUBTED) {
-            more.add(doubting(List.of()));
+        boolean mayLeadToFiles = !trail.removals().isEmpty();
+        if ((claimsFiles || mayLeadToFiles || origin.hadReturned()) && more.size() < MAX_DOUBTED) {
+            more.add(doubting(List.of()).withPending(Trail.EMPTY));
         }
-        return new GroupRecord(state, trail.ofEarlierGroup(), history, false, Origin.JOINED, more);
+        return new GroupRecord(state, trail.ofEarlierGroup(), history, false, Origin.JOINED, more, pending);
     }
 
     /** One of the doubted records is about this group after all. */
@@ -272,15 +296,15 @@ public record GroupRecord(
                 history,
                 isConfirmed || older.isConfirmed,
                 origin.equals(Origin.JOINED) ? older.origin.checked() : origin,
-                doubted.stream().filter(each -> !each.equals(older)).toList());
+                doubted.stream().filter(each -> !each.equals(older)).toList(),
+                pending);
     }
 
     /** A founder may bootstrap the file group, unless at least half of the founders have left. */
     private Origin originIn(RaftPeerId self, ApplicationLog log) {
-        boolean hasPast = history != null || !trail.former().isEmpty() || !doubted.isEmpty();
         boolean isFounder = origin.founders().isEmpty()
                 && !log.initial().voters().isEmpty()
-                && (hasPast ? log.hasAlwaysHad(self) : !log.hasAddedAgain(self));
+                && (hasPast() ? log.hasAlwaysHad(self) : !log.hasAddedAgain(self));
         Set<RaftPeerId> founders = isFounder ? Trail.ids(log.initial().voters()) : origin.founders();
         long staying = log.lastVoters().stream()
                 .filter(voter -> founders.contains(voter.getId()))

@@ -83,11 +83,15 @@ final class GroupReturn {
             return reply.runsApplication() || other.origin().hasReturnedTo(founders);
         }
         // A founder that was removed and added again has given its vote in its former log.
-        ApplicationLog log = facts.local().log();
         return Stream.concat(Stream.of(other), other.doubted().stream())
-                .filter(each -> each.origin().hasReturnedTo(founders))
-                .anyMatch(each ->
-                        group.rememberRemoval(server, each.trail()) || (log != null && !log.hasAlwaysHad(server)));
+                .anyMatch(each -> each.origin().hasReturnedTo(founders) && mayHaveHadThisLog(server, each.trail()));
+    }
+
+    private boolean mayHaveHadThisLog(RaftPeerId server, Trail other) {
+        ApplicationLog log = facts.local().log();
+        return group.rememberRemoval(server, other)
+                || (log != null
+                        && (!log.hasAlwaysHad(server) || log.confirmsMoreOf(other.changes(), Trail.EMPTY.changes())));
     }
 
     /**

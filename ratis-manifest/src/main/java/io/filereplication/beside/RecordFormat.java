@@ -61,6 +61,7 @@ public final class RecordFormat {
     private static final String WITNESSES = "witnesses";
     private static final String REMOVAL = "removal.";
     private static final String DOUBTED = "doubted.";
+    private static final String PENDING = "pending.";
     private static final String CONFIRMED = "confirmed";
     private static final String JOINED = "joined";
 
@@ -94,7 +95,8 @@ public final class RecordFormat {
                         origin.founders(),
                         origin.returns(),
                         origin.hadReturned()),
-                stored.doubted());
+                stored.doubted(),
+                stored.pending());
     }
 
     /**
@@ -119,7 +121,7 @@ public final class RecordFormat {
         Trail trail = new Trail(-1, Map.of(), Set.of(), null, new TreeMap<>(), Witnesses.NONE, Set.of())
                 .with(servers)
                 .trusting(servers);
-        return new GroupRecord(State.UNUSED, trail, history, hasFiles, Origin.UNKNOWN, List.of());
+        return new GroupRecord(State.UNUSED, trail, history, hasFiles, Origin.UNKNOWN, List.of(), Trail.EMPTY);
     }
 
     static String toText(GroupRecord record) throws IOException {
@@ -147,27 +149,18 @@ public final class RecordFormat {
                 .takeWhile(section -> !section.isEmpty())
                 .map(section -> parseOne(section, false))
                 .toList();
-        return parseOne(stored, hasFiles).doubting(doubted);
+        Properties pending = section(stored, PENDING);
+        return parseOne(stored, hasFiles)
+                .doubting(doubted)
+                .withPending(pending.isEmpty() ? Trail.EMPTY : trail(pending, true));
     }
 
     private static GroupRecord parseOne(Properties stored, boolean hasFiles) {
-        Map<RaftPeerId, Trail.Address> addresses = new LinkedHashMap<>();
-        for (RaftPeerId id : ids(stored, ADDRESS)) {
-            addresses.put(
-                    id, new Trail.Address(stored.getProperty(ADDRESS + id, ""), stored.getProperty(ADMIN + id, "")));
-        }
         boolean knowsLast = stored.containsKey(CONFIRMED) && !flag(stored, "last-unknown");
         String history = stored.getProperty("history");
         return new GroupRecord(
                 flag(stored, "left") ? State.LEFT : State.valueOf(stored.getProperty("state", "")),
-                new Trail(
-                        Long.parseLong(stored.getProperty("index", "")),
-                        addresses,
-                        ids(stored, FORMER),
-                        knowsLast ? ids(stored, LAST) : null,
-                        changes(stored),
-                        witnesses(stored),
-                        removals(stored)),
+                trail(stored, knowsLast),
                 history == null ? null : UUID.fromString(history),
                 stored.containsKey(CONFIRMED) ? flag(stored, CONFIRMED) : hasFiles,
                 new Origin(
@@ -176,7 +169,24 @@ public final class RecordFormat {
                         ids(stored, FOUNDER),
                         flag(stored, "returns"),
                         flag(stored, "had-returned")),
-                List.of());
+                List.of(),
+                Trail.EMPTY);
+    }
+
+    private static Trail trail(Properties stored, boolean knowsLast) {
+        Map<RaftPeerId, Trail.Address> addresses = new LinkedHashMap<>();
+        for (RaftPeerId id : ids(stored, ADDRESS)) {
+            addresses.put(
+                    id, new Trail.Address(stored.getProperty(ADDRESS + id, ""), stored.getProperty(ADMIN + id, "")));
+        }
+        return new Trail(
+                Long.parseLong(stored.getProperty("index", "")),
+                addresses,
+                ids(stored, FORMER),
+                knowsLast ? ids(stored, LAST) : null,
+                changes(stored),
+                witnesses(stored),
+                removals(stored));
     }
 
     private static boolean flag(Properties stored, String key) {
@@ -235,14 +245,8 @@ public final class RecordFormat {
     }
 
     private static Properties toProperties(GroupRecord record) {
-        Properties stored = new Properties();
-        Trail trail = record.trail();
+        Properties stored = toProperties(record.trail());
         stored.setProperty("state", (record.state() == State.LEFT ? State.UNUSED : record.state()).name());
-        stored.setProperty("index", Long.toString(trail.index()));
-        trail.addresses().forEach((id, address) -> {
-            stored.setProperty(ADDRESS + id, address.raft());
-            stored.setProperty(ADMIN + id, address.admin());
-        });
         stored.setProperty(CONFIRMED, Boolean.toString(record.isConfirmed()));
         if (record.history() != null) {
             stored.setProperty("history", record.history().toString());
@@ -251,11 +255,28 @@ public final class RecordFormat {
         setFlag(stored, "unchecked", record.origin().isUnchecked());
         setFlag(stored, "returns", record.origin().returns());
         setFlag(stored, "had-returned", record.origin().hadReturned());
+        setIds(stored, FOUNDER, record.origin().founders());
+        for (int number = 0; number < record.doubted().size(); number++) {
+            setSection(
+                    stored, DOUBTED + number + ".", withJoined(record.doubted().get(number)));
+        }
+        if (!record.pending().equals(Trail.EMPTY)) {
+            setSection(stored, PENDING, toProperties(record.pending()));
+        }
+        return stored;
+    }
+
+    private static Properties toProperties(Trail trail) {
+        Properties stored = new Properties();
+        stored.setProperty("index", Long.toString(trail.index()));
+        trail.addresses().forEach((id, address) -> {
+            stored.setProperty(ADDRESS + id, address.raft());
+            stored.setProperty(ADMIN + id, address.admin());
+        });
         setFlag(stored, "last-unknown", trail.lastVoters() == null);
         setIds(stored, LAST, Objects.requireNonNullElse(trail.lastVoters(), Set.of()));
         trail.changes().forEach((index, fingerprint) -> stored.setProperty(CHANGE + index, fingerprint.toString()));
         setIds(stored, FORMER, trail.former());
-        setIds(stored, FOUNDER, record.origin().founders());
         if (!trail.witnesses().equals(Witnesses.NONE.withEach(trail.current()))) {
             setFlag(stored, WITNESSES, true);
             List<Set<RaftPeerId>> sets = List.copyOf(trail.witnesses().sets());
@@ -266,12 +287,11 @@ public final class RecordFormat {
         for (Trail.Removal removal : trail.removals()) {
             stored.setProperty(REMOVAL + removal.index() + "." + removal.fingerprint() + "." + removal.server(), "");
         }
-        for (int number = 0; number < record.doubted().size(); number++) {
-            String prefix = DOUBTED + number + ".";
-            withJoined(record.doubted().get(number))
-                    .forEach((key, value) -> stored.setProperty(prefix + key, value.toString()));
-        }
         return stored;
+    }
+
+    private static void setSection(Properties stored, String prefix, Properties section) {
+        section.forEach((key, value) -> stored.setProperty(prefix + key, value.toString()));
     }
 
     private static void setFlag(Properties stored, String key, boolean value) {

@@ -126,6 +126,20 @@ record Trail(
                 .withEvidence(older.witnesses.sets(), older.removals);
     }
 
+    /** Adds a newer trail of the same group. */
+    Trail followedBy(Trail newer) {
+        return new Trail(
+                        index,
+                        addresses,
+                        former,
+                        lastVoters,
+                        changes.isEmpty() ? newer.changes : changes,
+                        witnesses,
+                        removals)
+                .with(newer.servers())
+                .withEvidence(newer.witnesses.sets(), newer.removals);
+    }
+
     private Trail withEvidence(Set<Set<RaftPeerId>> moreWitnesses, Set<Removal> moreRemovals) {
         Set<Removal> all = new HashSet<>(removals);
         all.addAll(moreRemovals);

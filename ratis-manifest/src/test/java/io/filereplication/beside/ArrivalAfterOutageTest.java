@@ -20,6 +20,8 @@ class ArrivalAfterOutageTest {
     @ValueSource(
             strings = {
                 "create1 put delete upgrade stall2 create2 restart snapshot join1",
+                "create43 put joinWithPeers2 leave2 delete deleteFiles134 cut create43 joinWithPeers2 leave2"
+                        + " joinWithPeers1 leave3 joinWithPeers2 healWithout3",
                 "create123 put delete upgrade deleteFiles23 cut create23 return join1",
                 "create12 put delete upgrade deleteFiles2 stall2 create2 return join1",
                 "create12 put join3 delete upgrade cut create14 leave4 return join3",
@@ -50,6 +52,7 @@ class ArrivalAfterOutageTest {
     @ValueSource(
             strings = {
                 "create1 put join2 leave2 cut join4 return snapshot join2 leave1 join1 snapshot restart",
+                "create2 put cut join1 return leave1 join4 join3 leaveWhileDown2 join2 leave3",
                 "create13 put cut return leave1 snapshot join1 restart",
                 "create12 put cut return join4 leave4 snapshot join4 leaveWhileDown1 join1",
                 "create2 put cut restart join3 restart return join1 leaveWhileDown3 snapshot join3 leave3"
@@ -67,6 +70,27 @@ class ArrivalAfterOutageTest {
                 "create1 put cut stall1 join4 leave1 join2 leave4 snapshot upgrade join1 leave2"
             })
     void theOnlyCopyIsUsedIfItsServerHasNotStoredItsRemoval(String steps) {
+        assertRecoversFrom(steps);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "create1 put join2 delete create32 put cut leave2 join2 join1 leaveWhileDown3 snapshot restart",
+                "create32 put join4 delete deleteFiles124 cut create42 join3 join1 leaveWhileDown4 snapshot"
+                        + " join4 restart leave4"
+            })
+    void aServerThatHasNotCheckedItsRecordRemembersTheMembersBeforeASnapshot(String steps) {
+        assertRecoversFrom(steps);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "create2 put join4 leave2 cut join2 leave4 join1 return snapshot leave2 snapshot",
+                "create42 put cut leave2 snapshot join3 leave4 join2 snapshot join1 leaveWhileDown3 snapshot join3"
+            })
+    void theRecordOfARemovedServerStillLeadsToTheFiles(String steps) {
         assertRecoversFrom(steps);
     }
 

@@ -780,7 +780,9 @@ class InterruptedArrivalTest extends ScriptedCluster {
         n3.filesLog.committed = n3.filesLog.last;
         await(() -> n3.files().isClosed);
         resume(n3);
+        cluster.time.pass(Duration.ofSeconds(5));
 
+        assertThat(n3.stored.history()).isEqualTo(n2.stored.history());
         assertServesGroup(n3);
     }
 
