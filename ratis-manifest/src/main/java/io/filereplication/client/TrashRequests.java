@@ -6,6 +6,7 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.StatusMessages;
@@ -26,6 +27,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
 import java.util.TreeSet;
@@ -164,20 +166,35 @@ public final class TrashRequests {
             }
             return results.size() == members.size() ? List.copyOf(results) : null;
         }
+
+        /** A node that has left the group may not reach a healthy member. */
+        private EmptiedTrash withOwnCause(EmptiedTrash result) {
+            return node.writer()
+                    .refusal()
+                    .map(Throwable::getMessage)
+                    .or(this::obstacleOfBarrier)
+                    .filter(why -> !result.isComplete() && result.outcome() != Outcome.TOO_OLD)
+                    .map(why ->
+                            asIncomplete(result, result.reason() + ". The calling node gets no log entries: " + why))
+                    .orElse(result);
+        }
+
+        /**
+         * Returns the problem of this node that has failed the barrier; empty after a timeout. While Ratis removes the
+         * group, the writer may stop reporting that problem for a moment.
+         */
+        private Optional<String> obstacleOfBarrier() {
+            if (!current.isCompletedExceptionally()) {
+                return Optional.empty();
+            }
+            Throwable failure =
+                    Reasons.unwrap(current.handle((done, thrown) -> thrown).join());
+            return failure.getCause() instanceof ProblemException ? Optional.of(Reasons.of(failure)) : Optional.empty();
+        }
     }
 
     private static EmptiedTrash unconfirmed(EmptiedTrash result) {
         return asIncomplete(result, "it may have missed deletes, because no quorum has confirmed the end of the log");
-    }
-
-    /** A node that has left the group may not reach a healthy member. */
-    private EmptiedTrash withOwnCause(EmptiedTrash result) {
-        return node.writer()
-                .refusal()
-                .filter(why -> !result.isComplete() && result.outcome() != Outcome.TOO_OLD)
-                .map(why -> asIncomplete(
-                        result, result.reason() + ". The calling node gets no log entries: " + why.getMessage()))
-                .orElse(result);
     }
 
     private static EmptiedTrash asIncomplete(EmptiedTrash result, String reason) {

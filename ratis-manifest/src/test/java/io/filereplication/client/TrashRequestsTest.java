@@ -259,6 +259,36 @@ final class TrashRequestsTest {
         assertThat(results.get(1).reason()).contains("The group was removed");
     }
 
+    /** While Ratis removes a group, the writer's obstacle can disappear until the next periodic check. */
+    @Test
+    void theCauseOfAFailedBarrierIsReportedEvenIfTheWriterAcceptsCallsAgain() {
+        delete();
+        node.files.rejectWhile(() -> Optional.of(Problem.Code.REMOVED.problem("The group was removed")));
+        CompletableFuture<Void> current = node.files.awaitCurrent();
+        node.time.runReady();
+        node.files.rejectWhile(Optional::empty);
+        assertThat(current).isCompletedExceptionally();
+
+        assertThat(call(current, Map.of(NodeId.of("n2"), request -> new CompletableFuture<>())))
+                .hasSize(2)
+                .allSatisfy(result -> {
+                    assertThat(result.outcome()).isEqualTo(Outcome.INCOMPLETE);
+                    assertThat(result.reason()).contains("calling node", "The group was removed");
+                });
+    }
+
+    @Test
+    void aBarrierThatTimesOutDoesNotExcuseASilentMember() {
+        node.log.isBehind = true;
+        CompletableFuture<Void> current = node.files.awaitCurrent();
+        node.time.advance(Duration.ofMinutes(5));
+        assertThat(current).isCompletedExceptionally();
+
+        List<EmptiedTrash> results = call(current, Map.of(NodeId.of("n2"), request -> new CompletableFuture<>()));
+
+        assertThat(results).extracting(EmptiedTrash::outcome).containsExactly(Outcome.INCOMPLETE, Outcome.NO_RESPONSE);
+    }
+
     @Test
     void withoutAQuorumTheSpaceIsFreedButNoResultIsComplete() {
         delete();
