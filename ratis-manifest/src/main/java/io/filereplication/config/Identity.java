@@ -4,6 +4,7 @@ import io.filereplication.FilePath;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
+import io.filereplication.manifest.RaftDirectory;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
@@ -134,7 +135,7 @@ public final class Identity {
                 .map(name -> log.resolve(name).toFile().list())
                 .filter(Objects::nonNull)
                 .flatMap(Stream::of)
-                .anyMatch(name -> !name.startsWith("raft-meta") && !name.equals("replaying"));
+                .anyMatch(name -> !name.startsWith("raft-meta") && !name.equals(RaftDirectory.REPLAY_MARKER));
         if (!hasEntries) {
             return;
         }

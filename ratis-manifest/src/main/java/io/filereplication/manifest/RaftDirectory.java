@@ -40,6 +40,9 @@ import org.slf4j.LoggerFactory;
  * state machine uses the directory later.
  */
 public final class RaftDirectory {
+    /** The empty file in {@code current} that marks a log that has started empty, and has not caught up yet. */
+    public static final String REPLAY_MARKER = "replaying";
+
     private static final Logger LOG = LoggerFactory.getLogger(RaftDirectory.class);
 
     /** The advice for an application whose group was given to the plugin. */

@@ -40,7 +40,7 @@ final class FirstReplay {
                 .getStorageDir()
                 .getCurrentDir()
                 .toPath()
-                .resolve("replaying");
+                .resolve(RaftDirectory.REPLAY_MARKER);
     }
 
     boolean isActive() {
@@ -48,10 +48,16 @@ final class FirstReplay {
     }
 
     /** Call this before Ratis gets a request that may change the configuration. */
-    synchronized void pause() {
-        RaftServer.Division division = replaying;
-        if (division != null) {
-            var unused = PrivateAccess.setElectionsPaused(division, true);
+    void pause() {
+        if (!isActive()) {
+            return;
+        }
+        // The lock keeps a pause from following the last resume.
+        synchronized (this) {
+            RaftServer.Division division = replaying;
+            if (division != null) {
+                var unused = PrivateAccess.setElectionsPaused(division, true);
+            }
         }
     }
 
