@@ -462,7 +462,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
                         .failure(
                                 LOG,
                                 "does not elect itself, because it has only the beginning of the log. Start the other"
-                                        + " members. If they are permanently lost, recover this node");
+                                        + " members. If they are permanently lost, recover this node; the files that"
+                                        + " this node has not received are then lost");
             }
         } catch (IOException e) {
             host.log().failure(LOG, "cannot record that its log has caught up: {}", Reasons.of(e));

@@ -7,6 +7,7 @@ import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.disk.Trees;
+import io.filereplication.testing.CapturedLog;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -157,9 +158,19 @@ class ReturningFounderTest {
         addition.cancel(true);
         founder.close();
         successor.close();
-        founder = startNode(first);
+        try (CapturedLog log = new CapturedLog()) {
+            founder = startNode(first);
 
-        assertNoElection(founder.server(), id, lastIndex);
+            assertNoElection(founder.server(), id, lastIndex);
+            await().atMost(TIMEOUT)
+                    .untilAsserted(() -> assertThat(log.warnings())
+                            .anySatisfy(line -> assertThat(line)
+                                    .contains(
+                                            "does not elect itself",
+                                            "Start the other members",
+                                            "recover this node",
+                                            "the files that this node has not received are then lost")));
+        }
 
         CodeInjectionForTesting.remove(APPEND_ENTRIES);
         successor = startNode(second);
