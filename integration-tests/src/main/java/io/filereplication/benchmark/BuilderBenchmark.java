@@ -10,6 +10,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.function.ToDoubleFunction;
 import org.apache.ratis.util.function.CheckedRunnable;
 
 /**
@@ -26,16 +27,12 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
     private static final Duration SETTLING = Duration.ofSeconds(12);
 
     private static final Duration MAX_WAIT = Duration.ofSeconds(200);
-    /** No further restart with the same number of groups begins after this time. */
-    private static final Duration REPEATED_FOR = Duration.ofMinutes(1);
 
     /**
      * @param probes the connections to data ports. No files are transferred, so all of them are probes
      * @param others all other attempts to connect
-     * @param probesPerSecond for each peer, since all servers have started
      */
-    private record Restart(
-            double leaderSeconds, double cpuSeconds, double probes, double others, double probesPerSecond) {
+    private record Restart(double leaderSeconds, double readySeconds, double cpuSeconds, double probes, double others) {
         double connections() {
             return probes + others;
         }
@@ -43,11 +40,18 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
 
     private record Idle(double cpuMillisPerMinute, double kibPerMinute) {}
 
-    /** {@code few} are the restarts with half of the groups. */
-    private record Side(Runs<Restart> few, Restart usual, Idle idle, double threadsPerGroup) {}
+    /** {@code connections} are all attempts from the start of the servers until the end of the {@link #window}. */
+    private record Window(Restart restart, double connections) {}
+
+    private record Side(Restart usual, Idle idle, double threadsPerGroup) {}
 
     private int groups() {
         return quick ? 4 : 20;
+    }
+
+    /** Longer than a restart. The probes never end, so only counts over equal times are comparable. */
+    private Duration window() {
+        return Duration.ofSeconds(quick ? 30 : 60);
     }
 
     void idleAndRestart() throws Exception {
@@ -57,10 +61,10 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         Side bare = measure(ofRatis);
         ofRatis.kill();
         add("_bare", bare);
-        addConnections("_few_bare", bare.few());
         Workspace.forEachBuild(suffix -> {
             Cluster cluster = new Cluster("files", 1);
             Side files = measure(cluster);
+            cluster.kill();
             add(suffix, files);
             compare(
                     "idle_cpu_over_twice",
@@ -78,24 +82,59 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
                     suffix,
                     "<= 1.2",
                     files.usual().leaderSeconds() / bare.usual().leaderSeconds());
-
-            cluster.growTo(2 * groups());
-            Runs<Restart> many = cluster.restarts();
-            cluster.kill();
-            double growth = addConnections("_many" + suffix, many) - addConnections("_few" + suffix, files.few());
-            compare("restart_connections_growth", suffix, "<= 0", growth);
-            // An idle server probes each peer every two seconds.
-            String goal = suffix.isEmpty() ? "<= 0.5" : "";
-            report.addMeasured("restart_probes_per_second" + suffix, "", goal, many, Restart::probesPerSecond);
         });
     }
 
-    /** Returns the median of the connections other than probes. */
-    private double addConnections(String suffix, Runs<Restart> runs) {
-        Result others = Result.of("restart_other_connections" + suffix, "", "", runs.each(Restart::others));
-        report.add(others, runs);
-        report.addMeasured("restart_probes" + suffix, "", runs, Restart::probes);
-        return others.value();
+    /** Compares the connections of a restart with few groups and with four times as many. */
+    void connections() throws Exception {
+        report.describe("restarts with " + groups() / 2 + " and " + 2 * groups() + " groups, and a window of "
+                + window().toSeconds() + " s"
+                + (OwnNetwork.isInside() ? "" : "; connections include those of other programs"));
+        Workspace.forEachBuild(suffix -> {
+            Cluster cluster = new Cluster("files", 1);
+            cluster.growTo(groups() / 2);
+            Runs<Window> few = Runs.of(3, 3, cluster::restartInWindow);
+            cluster.growTo(2 * groups());
+            Runs<Window> many = Runs.of(3, 3, cluster::restartInWindow);
+            cluster.kill();
+
+            addGrowth(
+                    "restart_ready_seconds",
+                    suffix,
+                    "",
+                    few,
+                    many,
+                    run -> run.restart().readySeconds());
+            addGrowth(
+                    "restart_probes",
+                    suffix,
+                    "",
+                    few,
+                    many,
+                    run -> run.restart().probes());
+            addGrowth(
+                    "restart_other_connections",
+                    suffix,
+                    "<= 0",
+                    few,
+                    many,
+                    run -> run.restart().others());
+            addGrowth("window_connections", suffix, "<= 0", few, many, Window::connections);
+        });
+    }
+
+    private void addGrowth(
+            String name,
+            String suffix,
+            String goal,
+            Runs<Window> few,
+            Runs<Window> many,
+            ToDoubleFunction<Window> figure) {
+        Result ofFew = Result.of(name + "_few" + suffix, "", "", few.each(figure));
+        Result ofMany = Result.of(name + "_many" + suffix, "", "", many.each(figure));
+        report.add(ofFew, few);
+        report.add(ofMany, many);
+        compare(name + "_growth", suffix, goal, ofMany.value() - ofFew.value());
     }
 
     /** Restarts the servers on one core. */
@@ -118,7 +157,7 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
 
     private Side measure(Cluster cluster) throws Exception {
         cluster.growTo(groups() / 2);
-        Runs<Restart> few = cluster.restarts();
+        var unused = cluster.restart(List.of()); // Both counts of the threads follow a restart.
         double fewThreads = cluster.settledThreads();
 
         cluster.growTo(groups());
@@ -126,7 +165,7 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         double threadsPerGroup = (cluster.settledThreads() - fewThreads) / (groups() / 2.0);
         Runs<Idle> idle = Runs.of(1, 1, () -> cluster.idle(Duration.ofSeconds(quick ? 10 : 30)));
         report.note(idle);
-        return new Side(few, usual, idle.values().get(0), threadsPerGroup);
+        return new Side(usual, idle.values().get(0), threadsPerGroup);
     }
 
     private void add(String suffix, Side side) {
@@ -153,15 +192,6 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
                 .findAny()
                 .orElseThrow();
         return Double.parseDouble(line.split(":? +|:", -1)[1]) / MEMBERS;
-    }
-
-    /**
-     * Extends a time span to even seconds of the clock, which all processes share. A server probes once between two of
-     * them, so an incomplete period would make the rate look higher.
-     */
-    private static long secondsOfCompletePeriods(long fromNanos, long toNanos) {
-        long period = TimeUnit.SECONDS.toNanos(2);
-        return 2 * (Math.floorDiv(toNanos, period) - Math.floorDiv(fromNanos, period) + 1);
     }
 
     private final class Cluster {
@@ -204,8 +234,17 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
             }
         }
 
-        Runs<Restart> restarts() throws Exception {
-            return Runs.within(REPEATED_FOR, 3, 3, () -> restart(List.of()));
+        Window restartInWindow() throws Exception {
+            kill();
+            long earlier = ConnectionCount.attempts();
+            long end = System.nanoTime() + window().toNanos();
+            Restart restart = restart(List.of());
+            long leftNanos = end - System.nanoTime();
+            if (leftNanos < 0) {
+                report.describe("A restart with " + groups + " groups has outlasted the window, and counts in full");
+            }
+            TimeUnit.NANOSECONDS.sleep(leftNanos);
+            return new Window(restart, (double) (ConnectionCount.attempts() - earlier) / MEMBERS);
         }
 
         /** A restart that exceeds {@link #MAX_WAIT} is reported with that time. */
@@ -214,22 +253,18 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
             ConnectionCount count = new ConnectionCount(dataPorts);
             long begun = System.nanoTime();
             start(prefix);
-            var unused = mean("leaderless 0"); // A server replies once it has started.
-            long earlyProbes = count.get().toPorts();
-            long started = System.nanoTime();
             boolean hasLeaders = awaitNone("leaderless", count::sample);
             double seconds = (System.nanoTime() - begun) / 1e9;
             if (!hasLeaders || !awaitNone("unready", count::sample)) {
                 report.describe("A restart with " + groups + " groups has not ended after " + MAX_WAIT);
             }
             ConnectionCount.Counts counts = count.get();
-            double runningSeconds = secondsOfCompletePeriods(started, System.nanoTime());
             return new Restart(
                     seconds,
+                    (System.nanoTime() - begun) / 1e9,
                     cpuSeconds(),
                     (double) counts.toPorts() / MEMBERS,
-                    (double) counts.others() / MEMBERS,
-                    (counts.toPorts() - earlyProbes) / runningSeconds / (MEMBERS * (MEMBERS - 1)));
+                    (double) counts.others() / MEMBERS);
         }
 
         double settledThreads() throws Exception {

@@ -67,7 +67,8 @@ final class ConnectionCount {
         return sockets;
     }
 
-    private static long attempts() throws IOException {
+    /** Returns the attempts to connect since this network namespace was created. */
+    static long attempts() throws IOException {
         List<List<String>> tcp = Files.readAllLines(Path.of("/proc/self/net/snmp")).stream()
                 .filter(line -> line.startsWith("Tcp:"))
                 .map(line -> List.of(line.split(" ", -1)))

@@ -23,6 +23,7 @@ record GroupsBenchmark(Workspace workspace, Report report, boolean quick) {
     private enum Part {
         PLUGIN,
         BUILDER,
+        CONNECTIONS,
         STARVED
     }
 
@@ -31,6 +32,7 @@ record GroupsBenchmark(Workspace workspace, Report report, boolean quick) {
             switch (part) {
                 case PLUGIN -> plugin();
                 case BUILDER -> new BuilderBenchmark(workspace, report, quick).idleAndRestart();
+                case CONNECTIONS -> new BuilderBenchmark(workspace, report, quick).connections();
                 case STARVED -> new BuilderBenchmark(workspace, report, quick).starvedRestart();
             }
         }
