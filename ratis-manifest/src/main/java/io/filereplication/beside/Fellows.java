@@ -106,19 +106,12 @@ final class Fellows {
             return record;
         }
         return record.doubted().stream()
-                .filter(doubted -> rememberRemoval(server, doubted.trail())
-                        || rememberReturn(doubted.origin())
-                        || rememberEnd(server, doubted.trail(), record))
+                .filter(doubted ->
+                        rememberRemoval(server, doubted.trail()) || rememberEnd(server, doubted.trail(), record))
                 .filter(doubted -> !doubted.isConfirmed() || !disown(doubted.history()))
                 .findFirst()
                 .map(record::restoring)
                 .orElse(record);
-    }
-
-    /** A founder stores nothing of its new log until the return is decided, so it may have missed a removal. */
-    private boolean rememberReturn(GroupRecord.Origin claimed) {
-        return anyRecord(each ->
-                each.origin().returns() && claimed.hasReturnedTo(each.origin().founders()));
     }
 
     /**
@@ -129,9 +122,7 @@ final class Fellows {
      */
     private boolean rememberEnd(RaftPeerId server, Trail claimed, GroupRecord record) {
         Trail present = record.trail();
-        if (claimed.hasRemovalOf(server)
-                || present.changes().isEmpty()
-                || anyRecord(each -> each.isConfirmed() && each.history() != null)) {
+        if (claimed.hasRemovalOf(server) || present.changes().isEmpty() || mayKnowFiles()) {
             return false;
         }
         boolean wasMember = rememberEarlierMembership(server, record);
@@ -151,6 +142,14 @@ final class Fellows {
         }
         return claimed.changes().higherKey(snapshot) == null
                 && anyRecord(each -> each.trail().hasLastChangeOf(claimed));
+    }
+
+    /** A member that has yet to check its record may have a better claim than a doubted one. */
+    private boolean mayKnowFiles() {
+        Predicate<GroupRecord> namesFiles = each -> each.isConfirmed() && each.history() != null;
+        return namesFiles.test(own)
+                || anyRecord(namesFiles)
+                || survey.stream().anyMatch(reply -> reply.runsApplication() && namesFiles.test(reply.record()));
     }
 
     /** Returns true if the group knows a removal of {@code server} that ends none of the memberships in its record. */

@@ -136,6 +136,9 @@ final class GroupArrival {
         if (facts.isLeaving() && record.ownsFiles() && record.history() != null) {
             return Optional.empty(); // Another history may be that of a later group with this id.
         }
+        if (facts.isLeaving() && record.history() == null && isUnknownToMembers()) {
+            return Optional.empty(); // This server would link the members of its group to a later one.
+        }
         // A member without a log only expects a history, which a recovery on a former member may have replaced.
         Optional<UUID> expected = historyAt(Referral::runsApplication)
                 .or(() -> Optional.ofNullable(record.history()).filter(own -> record.ownsFiles()));
@@ -149,6 +152,11 @@ final class GroupArrival {
         }
         return known.filter(found -> !record.ownsFiles() || !found.equals(record.history()))
                 .map(this::confirm);
+    }
+
+    private boolean isUnknownToMembers() {
+        List<RaftPeer> knowing = fellows.servers(reply -> reply.runsApplication() && reply.history() != null);
+        return !knowing.isEmpty() && knowing.stream().noneMatch(this::refersBack);
     }
 
     /** A server that has not checked its record yet is no witness of a history, but it keeps the log. */
@@ -177,7 +185,7 @@ final class GroupArrival {
             return Optional.empty();
         }
         List<Referral> former = fellows.replies().entrySet().stream()
-                .filter(reply -> !members.all().contains(reply.getKey())
+                .filter(reply -> !mayBeMember(reply.getKey())
                         && (refersBack(reply.getKey()) || hasReturnedAlone(reply.getKey(), reply.getValue())))
                 .map(Map.Entry::getValue)
                 .toList();
@@ -185,6 +193,14 @@ final class GroupArrival {
         return historyAt(reply -> former.contains(reply)
                 && (expectsNone || reply.hasLog())
                 && group.testify(each -> Objects.equals(each.history(), reply.history())));
+    }
+
+    /** Another member may know of an addition that is newer than both this log and the reply of the added server. */
+    private boolean mayBeMember(RaftPeer server) {
+        return members.all().contains(server)
+                || fellows.only(Trail.ids(members.all())).stream()
+                        .flatMap(reply -> Stream.ofNullable(reply.application()))
+                        .anyMatch(view -> view.members().all().contains(server));
     }
 
     private Set<RaftPeerId> holdersOfOwnHistory() {
@@ -326,8 +342,8 @@ final class GroupArrival {
 
     /** The group's files may still be on a former member. One that has seen more of this log has the right history. */
     private boolean continuesIn(ApplicationLog log) {
-        if (record.history() != null && !record.trail().mayReturn()) {
-            return false; // If these files belong to the group, another server knows that.
+        if (record.needsWitness()) {
+            return false;
         }
         if (!log.hasAddedAgain(self)) {
             return record.isContinuedByPending(self) && !isDisowned();

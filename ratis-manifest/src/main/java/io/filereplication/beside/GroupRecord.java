@@ -110,6 +110,11 @@ public record GroupRecord(
         return pending.hasRemovalOf(self) && pending.repeatsEndOf(trail, self);
     }
 
+    /** Returns true if only a server that knows the history can bring these files into a group again. */
+    boolean needsWitness() {
+        return history != null && !trail.mayReturn();
+    }
+
     GroupRecord in(State next) {
         return new GroupRecord(next, trail, history, isConfirmed, origin, doubted, pending);
     }
@@ -261,12 +266,12 @@ public record GroupRecord(
             Trail claimed = trail.mayReturn() ? trail : Trail.EMPTY;
             boolean continues = log.hadReached(self, claimed.changes(), Set.of(self))
                     || trail.endsWith(Trail.ids(log.firstVoters()));
-            return continues ? with(origin.checked()) : ofEarlierGroup(self);
+            return continues && !needsWitness() ? with(origin.checked()) : ofEarlierGroup(self);
         }
         if (log.hasAlwaysHad(self) && Trail.ids(log.firstVoters()).contains(self)) {
             return withoutClaims().ofEarlierGroup(self); // A founder has no doubt.
         }
-        if (isContinuedByPending(self) && !log.hasAddedAgain(self)) {
+        if (isContinuedByPending(self) && !needsWitness() && !log.hasAddedAgain(self)) {
             return isRemoved ? with(origin.checked()) : this;
         }
         // A snapshot or a return can hide an earlier membership, so GroupArrival asks the other servers.

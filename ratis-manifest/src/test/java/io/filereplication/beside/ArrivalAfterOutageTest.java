@@ -22,6 +22,10 @@ class ArrivalAfterOutageTest {
                 "create1 put delete upgrade stall2 create2 restart snapshot join1",
                 "create43 put joinWithPeers2 leave2 delete deleteFiles134 cut create43 joinWithPeers2 leave2"
                         + " joinWithPeers1 leave3 joinWithPeers2 healWithout3",
+                "create24 put delete deleteFiles13 cut create2 join4 return join1 restart leaveWhileDown2 join2"
+                        + " snapshot leaveWhileDown4 healWithout1",
+                "create1 put join4 leave4 delete deleteFiles1 cut create1 join4 leave4 join4 restart join2 restart"
+                        + " join3 return",
                 "create123 put delete upgrade deleteFiles23 cut create23 return join1",
                 "create12 put delete upgrade deleteFiles2 stall2 create2 return join1",
                 "create12 put join3 delete upgrade cut create14 leave4 return join3",

@@ -109,6 +109,16 @@ class GroupArrivalTest {
         }
     }
 
+    /** The leader of the earlier group could fill a log that has neither members nor a history. */
+    @Test
+    void aServerThatHadAnEarlierGroupJoinsOnlyFilesWhoseHistoryIsNamed() {
+        Referral unnamed = established(N2, N3).with(GroupRecord.NONE.confirmed(null));
+        GroupRecord earlier = GroupRecord.NONE.withHistory(HISTORY);
+
+        assertThat(decide(unnamed, SILENT)).isEqualTo(new Step.Start(List.of(), true));
+        assertThat(decide(earlier, LocalGroup.Stored.MARKER, unnamed, SILENT)).isInstanceOf(Step.Wait.class);
+    }
+
     @Test
     void lastMembersOfAnEarlierReleaseCountForTheReturnOfTheFiles() {
         GroupRecord unnamed = RecordFormat.ofEarlierRelease(ALL.all(), true, null);

@@ -787,6 +787,25 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
+    void aServerThatHasNotLearnedTheHistoryOfItsDeletedGroupDoesNotTakeThatOfALaterOne() {
+        create(n1, n3);
+        assertServesGroup(n1);
+        stalled.add(n2.peer.getId());
+        add(n2, voters());
+        configure(n1, n2, n3);
+        Stream.of(n1, n2, n3).forEach(this::remove);
+        cluster.time.pass(Duration.ofSeconds(10));
+        forgetFiles();
+        create(n3);
+        assertServesGroup(n3);
+
+        resume();
+        cluster.time.pass(Duration.ofSeconds(10));
+
+        assertThat(n2.stored.history()).isNotEqualTo(n3.stored.history());
+    }
+
+    @Test
     void deleteFilesFindsTheGroupAlthoughASnapshotCoversTheWholeMembership() {
         create(n1);
         assertServesGroup(n1);
