@@ -36,7 +36,7 @@ import org.jspecify.annotations.Nullable;
 final class GroupArrival {
     private static final String CALL_ADD = "Unless the files follow that group, call changeMembers().add there";
     private static final String CALL_ALLOW = ". If there never were files, call allowBootstrap() on one voter";
-    private static final String UNTIL_NAMED = "until a member names their history";
+    private static final String UNTIL_NAMED = "until a member names their history: start the servers that are down";
     /** After a recovery, members without a log may still expect the former history. */
     private static final Comparator<Referral> BY_AUTHORITY = Comparator.comparing(
                     (Referral reply) -> reply.source() == Referral.Source.RECORD)
@@ -319,12 +319,12 @@ final class GroupArrival {
         if (isBootstrapping || (isCaughtUp && files.stream().anyMatch(view -> view.hasVoter(self)))) {
             return acceptRecord();
         }
-        if (!isCaughtUp) {
-            return waitFor(untilMember());
-        }
         Optional<Set<RaftPeerId>> returning = groupReturn.foundersThatAwaitThisServer();
         if (returning.isPresent()) {
             return new Step.Store(record.with(GroupRecord.Origin.returningTo(returning.get())));
+        }
+        if (!isCaughtUp) {
+            return waitFor(untilMember());
         }
         Set<RaftPeer> awaited = new HashSet<>(sources.silent().keySet());
         awaited.addAll(sources.servers(GroupArrival::isAboutToOpenLog));
@@ -384,8 +384,7 @@ final class GroupArrival {
                 return start(each.all(), true);
             }
         }
-        if (!record.ownsFiles() && record.hasPast()) {
-            // An empty log without members or a history would also accept the leader of the earlier group.
+        if (mayGetEarlierLog()) {
             return waitFor(UNTIL_NAMED);
         }
         if (isMember() && (!known.isEmpty() || facts.requests().contains(Facts.Request.INVITATION))) {
@@ -396,6 +395,11 @@ final class GroupArrival {
                         ? "for a voter that has them: start it, even if it is among that group's former members. "
                                 + CALL_ADD + " if this node is new"
                         : untilMember());
+    }
+
+    /** An empty log without members or a history would also accept the leader of an earlier group. */
+    private boolean mayGetEarlierLog() {
+        return !record.ownsFiles() && record.hasPast();
     }
 
     private Step awaitAddition() {
@@ -434,7 +438,7 @@ final class GroupArrival {
                 && bootstrapsOf(fellows.only(Trail.ids(otherVoters())).stream())
                         .noneMatch(initial -> initial.find(self) != null);
         if (isInvited && !isFounder() && stored == LocalGroup.Stored.NOTHING) {
-            return awaitAddition();
+            return mayGetEarlierLog() && !fellows.silent().isEmpty() ? waitFor(UNTIL_NAMED) : awaitAddition();
         }
         return obstacleAtVoters().map(GroupArrival::waitFor).orElseGet(this::bootstrap);
     }

@@ -252,12 +252,14 @@ public record GroupRecord(
 
     /** Finds out if the rest of this record is about the group that has this log. */
     private GroupRecord checked(RaftPeerId self, ApplicationLog log, boolean isRemoved) {
-        if (!log.isCaughtUp() && !isRemoved) {
-            return this; // The start of a replay can look like a return.
-        }
+        // The start of a replay can look like a return, but a founder that the group has removed never catches up.
+        boolean isComplete = log.isCaughtUp() || isRemoved;
         Set<RaftPeerId> founders = log.foundersWith(self);
-        if (trail.endsWith(founders)) {
+        if (trail.endsWith(founders) && (isComplete || log.hasRemovedFounder(self))) {
             return with(Origin.returningTo(founders));
+        }
+        if (!isComplete) {
+            return this;
         }
         if (log.mayContinue(trail.changes(), self)) {
             if (!isRemoved) {

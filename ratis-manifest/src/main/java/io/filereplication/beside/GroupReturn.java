@@ -125,7 +125,9 @@ final class GroupReturn {
                 && !fellows.only(origin.founders()).silent().isEmpty();
     }
 
-    /** Returns the founders if a member waits for this one, which has joined late, to confirm their return. */
+    /**
+     * Returns the founders if a member waits for this one, which has joined late or has left, to confirm their return.
+     */
     Optional<Set<RaftPeerId>> foundersThatAwaitThisServer() {
         return fellows.only(Trail.ids(facts.ownMembers().all())).stream()
                 .filter(Referral::runsApplication)

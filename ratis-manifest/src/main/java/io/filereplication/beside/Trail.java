@@ -155,8 +155,13 @@ record Trail(
         return sharesRemovalOf(self, older) || (older.hasLastVoter(self) && hasLastChangeOf(older));
     }
 
+    /** Returns false if the two trails have different changes at any index. */
     boolean hasLastChangeOf(Trail other) {
-        return !other.changes.isEmpty() && changes.entrySet().contains(other.changes.lastEntry());
+        return !other.changes.isEmpty()
+                && changes.containsKey(other.changes.lastKey())
+                && other.changes.entrySet().stream()
+                        .filter(change -> changes.containsKey(change.getKey()))
+                        .allMatch(changes.entrySet()::contains);
     }
 
     List<Removal> removalsOf(RaftPeerId server) {

@@ -26,6 +26,10 @@ class ArrivalAfterOutageTest {
                         + " snapshot leaveWhileDown4 healWithout1",
                 "create1 put join4 leave4 delete deleteFiles1 cut create1 join4 leave4 join4 restart join2 restart"
                         + " join3 return",
+                "create34 put joinWithPeers2 delete deleteFiles13 cut create21 snapshot joinWithPeers4 leave4 leave1"
+                        + " snapshot joinWithPeers4 return joinWithPeers3",
+                "create12 put cut return leave2 delete deleteFiles1 create1 put cut join2 return",
+                "create12 put cut return leave2 delete cut create13 join2 leave3 return",
                 "create123 put delete upgrade deleteFiles23 cut create23 return join1",
                 "create12 put delete upgrade deleteFiles2 stall2 create2 return join1",
                 "create12 put join3 delete upgrade cut create14 leave4 return join3",
@@ -98,6 +102,18 @@ class ArrivalAfterOutageTest {
         assertRecoversFrom(steps);
     }
 
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "create12 put stall2 return leaveButKeepGroup2",
+                "create12 put stall2 return leaveButKeepGroup2 restart",
+                "create12 put upgrade stall2 return leaveButKeepGroup2",
+                "create1 put stall1 return join2 leaveButKeepGroup1"
+            })
+    void aFounderThatIsRemovedAtOnceStillConfirmsTheReturn(String steps) {
+        assertRecoversFrom(steps);
+    }
+
     private static void assertRecoversFrom(String steps) {
         OutageScript script = new OutageScript();
         script.run(steps);
@@ -137,21 +153,30 @@ class ArrivalAfterOutageTest {
             } else {
                 script.run(random.nextInt(3) == 0 ? "cut upgrade" : "cut");
             }
-            for (int steps = 3 + random.nextInt(8); steps > 0; steps--) {
-                if (random.nextInt(3) == 0) {
-                    script.run(oneOf(List.of("snapshot", "snapshot", "return", "restart")));
-                } else {
-                    changeMembers();
-                }
-            }
+            takeSteps(3 + random.nextInt(8));
             if (random.nextBoolean()) {
                 take("healWithout", List.of(oneOf(servers)));
             }
             script.assertRecovers();
         }
 
+        private void takeSteps(int count) {
+            for (int step = 0; step < count; step++) {
+                if (random.nextInt(3) == 0) {
+                    script.run(oneOf(List.of("snapshot", "snapshot", "return", "restart")));
+                } else {
+                    changeMembers();
+                }
+            }
+        }
+
         private void useIdAgain() {
-            script.run(random.nextInt(3) == 0 ? "delete upgrade" : "delete");
+            boolean hasOutage = random.nextInt(3) == 0;
+            if (hasOutage) {
+                script.run(random.nextBoolean() ? "cut return" : "cut");
+                takeSteps(random.nextInt(3));
+            }
+            script.run(!hasOutage && random.nextBoolean() ? "delete upgrade" : "delete");
             List<FakeServer> founders = someServers();
             Set<RaftPeerId> ids =
                     founders.stream().map(server -> server.peer.getId()).collect(Collectors.toSet());

@@ -45,6 +45,7 @@ final class GroupSimulation {
 
     private boolean hasSnapshot;
     private boolean hasMissedFounder;
+    private boolean hasReturnedInOutage;
 
     /** Ends a run. */
     static final class Violation extends AssertionError {
@@ -166,6 +167,7 @@ final class GroupSimulation {
         cluster.allowed = new HashSet<>();
         cluster.hasLostFiles = false;
         hasSnapshot = false;
+        hasReturnedInOutage = false;
         hasMissedFounder = missesFounders && members.voters().size() >= 3 && random.nextInt(4) > 0;
         addTo(members, hasMissedFounder ? withoutMinority(members) : members);
     }
@@ -182,6 +184,7 @@ final class GroupSimulation {
         await("the calls of deleteFiles end", () -> deletions.stream().allMatch(CompletableFuture::isDone));
         if (!cluster.hasLostFiles && last.all().stream().noneMatch(member -> cluster.server(member).isLost)) {
             cluster.trace("program", "adds the group again on " + last);
+            hasReturnedInOutage = outrunsFiles;
             addTo(last, last);
         }
     }
@@ -417,7 +420,8 @@ final class GroupSimulation {
         await("Rule 2: " + writer + " accepts a put", () -> {
             removeRestartedGroups();
             // The manual has this step for a group that has moved before it had files, and cannot prove that.
-            boolean isUnproven = cluster.allowed.isEmpty() && (hasSnapshot || hasLostServer() || hasMissedFounder);
+            boolean isUnproven = cluster.allowed.isEmpty()
+                    && (hasSnapshot || hasLostServer() || hasMissedFounder || hasReturnedInOutage);
             GroupOwner voter = cluster.server(cluster.layout.voters().get(0)).owner;
             if (isUnproven && cluster.time.millis() - start > TIMEOUT.toMillis() / 2 && voter != null) {
                 voter.allowBootstrap(FakeCluster.ID);

@@ -806,6 +806,27 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
+    void anInvitedServerDoesNotAcceptTheLeaderOfItsEarlierGroup() {
+        FakeServer n4 = cluster.servers.get(3);
+        stalled.add(n1.peer.getId());
+        create(n1, n2, n3);
+        assertServesGroup(n2);
+        cluster.servers.forEach(server -> server.isCutOff = true);
+        Stream.of(n1, n2, n3).forEach(this::remove);
+        resume();
+        forgetFiles();
+        create(n4);
+        assertServesGroup(n4);
+
+        add(n1, voters());
+        configure(n1, n4);
+        cluster.time.pass(Duration.ofSeconds(10));
+        resume(n1, n2, n3, n4);
+
+        assertServesGroup(n1);
+    }
+
+    @Test
     void deleteFilesFindsTheGroupAlthoughASnapshotCoversTheWholeMembership() {
         create(n1);
         assertServesGroup(n1);

@@ -36,8 +36,9 @@ final class OutageScript extends ScriptedCluster {
             case "put" -> assertServesGroup(members.get(0));
             case "join" -> join(servers.get(0), false);
             case "joinWithPeers" -> join(servers.get(0), true);
-            case "leave" -> leave(servers.get(0), false);
-            case "leaveWhileDown" -> leave(servers.get(0), true);
+            case "leave" -> leave(servers.get(0));
+            case "leaveWhileDown" -> leaveWhileDown(servers.get(0));
+            case "leaveButKeepGroup" -> removeMember(servers.get(0));
             case "snapshot" -> takeSnapshot(members());
             case "return" -> removeAndAddAgain();
             case "delete" -> deleteGroup();
@@ -78,15 +79,20 @@ final class OutageScript extends ScriptedCluster {
         configure(members());
     }
 
-    private void leave(FakeServer server, boolean isDown) {
+    private void removeMember(FakeServer server) {
         members.remove(server);
-        if (isDown) {
-            server.stop();
-        }
         configure(members());
-        if (isDown) {
-            restart(server);
-        }
+    }
+
+    private void leave(FakeServer server) {
+        removeMember(server);
+        remove(server);
+    }
+
+    private void leaveWhileDown(FakeServer server) {
+        server.stop();
+        removeMember(server);
+        restart(server);
         remove(server);
     }
 
