@@ -139,14 +139,6 @@ public record ApplicationLog(
         return Trail.ids(mayHaveHadPeers && !firstVoters().isEmpty() ? firstVoters() : initial.voters());
     }
 
-    /** Returns true if {@code self} was given the first voters as its peers, and is no longer a voter. */
-    boolean hasRemovedFounder(RaftPeerId self) {
-        Set<RaftPeerId> first = Trail.ids(firstVoters());
-        return first.contains(self)
-                && first.equals(Trail.ids(initial.voters()))
-                && !Trail.ids(lastVoters()).contains(self);
-    }
-
     /** The voters of the newest configuration in the log. */
     List<RaftPeer> lastVoters() {
         return configurations.isEmpty() ? List.of() : newest().voters();

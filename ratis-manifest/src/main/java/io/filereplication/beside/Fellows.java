@@ -147,9 +147,11 @@ final class Fellows {
     /** A member that has yet to check its record may have a better claim than a doubted one. */
     private boolean mayKnowFiles() {
         Predicate<GroupRecord> namesFiles = each -> each.isConfirmed() && each.history() != null;
+        Survey possibleMembers = members.isEmpty() ? survey : survey.only(members);
         return namesFiles.test(own)
                 || anyRecord(namesFiles)
-                || survey.stream().anyMatch(reply -> reply.runsApplication() && namesFiles.test(reply.record()));
+                || possibleMembers.stream()
+                        .anyMatch(reply -> reply.runsApplication() && namesFiles.test(reply.record()));
     }
 
     /** Returns true if the group knows a removal of {@code server} that ends none of the memberships in its record. */

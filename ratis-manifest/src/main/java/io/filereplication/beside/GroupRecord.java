@@ -252,10 +252,11 @@ public record GroupRecord(
 
     /** Finds out if the rest of this record is about the group that has this log. */
     private GroupRecord checked(RaftPeerId self, ApplicationLog log, boolean isRemoved) {
-        // The start of a replay can look like a return, but a founder that the group has removed never catches up.
+        // The start of a replay can look like a return, but a server that joins is never its own only peer.
         boolean isComplete = log.isCaughtUp() || isRemoved;
         Set<RaftPeerId> founders = log.foundersWith(self);
-        if (trail.endsWith(founders) && (isComplete || log.hasRemovedFounder(self))) {
+        if (trail.endsWith(founders)
+                && (isComplete || Trail.ids(log.initial().voters()).equals(Set.of(self)))) {
             return with(Origin.returningTo(founders));
         }
         if (!isComplete) {

@@ -125,12 +125,14 @@ final class GroupReturn {
                 && !fellows.only(origin.founders()).silent().isEmpty();
     }
 
-    /**
-     * Returns the founders if a member waits for this one, which has joined late or has left, to confirm their return.
-     */
+    /** Returns the founders if one of them waits for the vote of this server, which has joined late or has left. */
     Optional<Set<RaftPeerId>> foundersThatAwaitThisServer() {
-        return fellows.only(Trail.ids(facts.ownMembers().all())).stream()
-                .filter(Referral::runsApplication)
+        Set<RaftPeerId> first = Trail.ids(facts.firstVoters());
+        Stream<Referral> members =
+                fellows.only(Trail.ids(facts.ownMembers().all())).stream().filter(Referral::runsApplication);
+        Stream<Referral> firstVoters = fellows.only(first).stream()
+                .filter(reply -> reply.record().origin().hasReturnedTo(first));
+        return Stream.concat(members, firstVoters)
                 .map(reply -> reply.record().origin())
                 .filter(origin -> origin.isUnchecked() && origin.returns())
                 .map(GroupRecord.Origin::founders)

@@ -155,7 +155,7 @@ record Trail(
         return sharesRemovalOf(self, older) || (older.hasLastVoter(self) && hasLastChangeOf(older));
     }
 
-    /** Returns false if the two trails have different changes at any index. */
+    /** Returns true if this trail has that change, and agrees with {@code other} at all indexes that both have. */
     boolean hasLastChangeOf(Trail other) {
         return !other.changes.isEmpty()
                 && changes.containsKey(other.changes.lastKey())

@@ -44,6 +44,8 @@ class ArrivalAfterOutageTest {
     @ValueSource(
             strings = {
                 "create1 put joinWithPeers4 leave4 cut restart return joinWithPeers4 leave1 joinWithPeers1",
+                "create12 put leave2 heal deleteFiles2 cut stall2 join2 leave1 upgrade joinSlowlyWithPeers1",
+                "create123 put leave2 leave3 heal cut join2 join3 leaveWhileDown1 joinSlowlyWithPeers1",
                 "create1 put cut stall1 joinWithPeers2 joinWithPeers3 leave1 healWithout1",
                 "create1 put cut stall1 join2 leave1 upgrade snapshot joinWithPeers1",
                 "create23 put join1 delete create2 cut joinWithPeers1 snapshot joinWithPeers3 leave2 return",
@@ -75,6 +77,8 @@ class ArrivalAfterOutageTest {
                 "create1 put cut stall1 join2 join3 leaveWhileDown1 snapshot join1",
                 "create1 put cut stall1 join2 join3 leaveWhileDown1 return join1",
                 "create1 put cut stall1 join2 leave1 snapshot upgrade join1",
+                "create4 put delete create1 put cut stall1 join2 join3 leaveWhileDown1 snapshot join1 join4"
+                        + " leaveButKeepGroup4",
                 "create1 put cut stall1 join4 leave1 join2 leave4 snapshot upgrade join1 leave2"
             })
     void theOnlyCopyIsUsedIfItsServerHasNotStoredItsRemoval(String steps) {
@@ -107,6 +111,7 @@ class ArrivalAfterOutageTest {
             strings = {
                 "create12 put stall2 return leaveButKeepGroup2",
                 "create12 put stall2 return leaveButKeepGroup2 restart",
+                "create12 put stall2 return leaveButKeepGroup2 join3 leave1",
                 "create12 put upgrade stall2 return leaveButKeepGroup2",
                 "create1 put stall1 return join2 leaveButKeepGroup1"
             })
@@ -139,7 +144,7 @@ class ArrivalAfterOutageTest {
 
         RandomProgram(long seed) {
             random = new SplittableRandom(seed);
-            join = random.nextInt(3) == 0 ? "joinWithPeers" : "join";
+            join = oneOf(List.of("join", "join", "joinWithPeers", "joinSlowlyWithPeers"));
         }
 
         void run() {

@@ -36,6 +36,7 @@ final class OutageScript extends ScriptedCluster {
             case "put" -> assertServesGroup(members.get(0));
             case "join" -> join(servers.get(0), false);
             case "joinWithPeers" -> join(servers.get(0), true);
+            case "joinSlowlyWithPeers" -> joinSlowly(servers.get(0));
             case "leave" -> leave(servers.get(0));
             case "leaveWhileDown" -> leaveWhileDown(servers.get(0));
             case "leaveButKeepGroup" -> removeMember(servers.get(0));
@@ -47,6 +48,7 @@ final class OutageScript extends ScriptedCluster {
             case "upgrade" -> upgradeAll();
             case "cut" -> cluster.servers.forEach(server -> server.isCutOff = true);
             case "stall" -> stalled.add(servers.get(0).peer.getId());
+            case "heal" -> healAndWait();
             case "healWithout" -> healWithout(servers.get(0));
             default -> throw new IllegalArgumentException("Unknown step: " + verb);
         }
@@ -76,6 +78,18 @@ final class OutageScript extends ScriptedCluster {
     private void join(FakeServer server, boolean getsPeers) {
         members.add(server);
         add(server, getsPeers ? voters(members()) : voters());
+        configure(members());
+    }
+
+    /** The server has the replayed log for a while before the leader appends its addition. */
+    private void joinSlowly(FakeServer server) {
+        members.add(server);
+        cluster.layout = voters(members());
+        add(server, cluster.layout);
+        FakeRaft.Log source = members.get(0).applicationLog;
+        server.applicationLog.last = source.committed;
+        server.applicationLog.committed = source.committed;
+        cluster.time.pass(Duration.ofSeconds(3));
         configure(members());
     }
 
@@ -136,9 +150,13 @@ final class OutageScript extends ScriptedCluster {
 
     private void healWithout(FakeServer server) {
         server.stop();
+        healAndWait();
+        restart(server);
+    }
+
+    private void healAndWait() {
         heal();
         cluster.time.pass(LONG_PAUSE);
-        restart(server);
     }
 
     private void heal() {
