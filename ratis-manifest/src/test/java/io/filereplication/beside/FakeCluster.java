@@ -95,7 +95,11 @@ final class FakeCluster {
     }
 
     boolean dropsNow() {
-        return hasFaults && (time.millis() < dropsUntilMillis || random.nextDouble() < dropRate);
+        return hasFaults && (dropsAllRequests() || random.nextDouble() < dropRate);
+    }
+
+    boolean dropsAllRequests() {
+        return time.millis() < dropsUntilMillis;
     }
 
     /** Referrals and recalls fail, as if only Ratis's administrative port were blocked. */

@@ -184,7 +184,7 @@ final class GroupSimulation {
         await("the calls of deleteFiles end", () -> deletions.stream().allMatch(CompletableFuture::isDone));
         if (!cluster.hasLostFiles && last.all().stream().noneMatch(member -> cluster.server(member).isLost)) {
             cluster.trace("program", "adds the group again on " + last);
-            hasReturnedInOutage = outrunsFiles;
+            hasReturnedInOutage |= cluster.dropsAllRequests();
             addTo(last, last);
         }
     }
