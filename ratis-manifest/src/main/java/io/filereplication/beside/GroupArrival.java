@@ -2,6 +2,7 @@ package io.filereplication.beside;
 
 import io.filereplication.membership.GroupMembers;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -305,29 +306,30 @@ final class GroupArrival {
                 : fellows.only(Trail.ids(members.all()));
         Predicate<Referral> counts =
                 reply -> record.history() == null || (reply.runsApplication() && reply.hasCheckedRecord());
-        List<Referral.View> files = sources.stream()
-                .filter(counts)
-                .filter(reply -> reply.record().ownsFiles())
-                .flatMap(reply -> Stream.ofNullable(reply.files()))
-                .filter(view -> !view.members().voters().isEmpty())
-                .toList();
+        Map<RaftPeer, Referral.View> files = viewsOfFiles(sources, counts);
         ApplicationLog log = facts.local().log();
         boolean isCaughtUp = log != null && log.isCaughtUp();
         boolean isBootstrapping = bootstrapsOf(
                         fellows.stream().filter(Referral::runsApplication).filter(counts))
                 .anyMatch(initial -> Trail.ids(initial.voters()).contains(self));
-        if (isBootstrapping || (isCaughtUp && files.stream().anyMatch(view -> view.hasVoter(self)))) {
+        if (isBootstrapping || (isCaughtUp && files.values().stream().anyMatch(view -> view.hasVoter(self)))) {
             return acceptRecord();
         }
         Optional<Set<RaftPeerId>> returning = groupReturn.foundersThatAwaitThisServer();
         if (returning.isPresent()) {
-            return new Step.Store(record.with(GroupRecord.Origin.returningTo(returning.get())));
+            return new Step.Store(record.with(record.origin().returningTo(returning.get())));
         }
         if (!isCaughtUp) {
             return waitFor(untilMember());
         }
         Set<RaftPeer> awaited = new HashSet<>(sources.silent().keySet());
         awaited.addAll(sources.servers(GroupArrival::isAboutToOpenLog));
+        awaited.removeAll(files.keySet());
+        if (record.history() != null) {
+            // A server that the files are still adding has only the start of their log, with outdated voters.
+            files.entrySet()
+                    .removeIf(view -> !view.getValue().needs(view.getKey().getId()));
+        }
         if (files.isEmpty() && record.history() == null && group.rememberRemoval(self, record.trail())) {
             return acceptRecord(); // No files are at stake, so this server does not wait for one that may be lost.
         }
@@ -335,9 +337,26 @@ final class GroupArrival {
             return waitFor("until " + Survey.names(List.copyOf(awaited))
                     + " can name their members: start the servers that are down");
         }
-        return files.isEmpty() && log != null && continuesIn(log)
-                ? acceptRecord()
-                : new Step.Store(record.ofEarlierGroup(self));
+        if (files.isEmpty() && log != null && continuesIn(log)) {
+            return acceptRecord();
+        }
+        // The others need the new trail at once. Without it, they cannot restore the doubted record, and may bootstrap.
+        return new Step.Store(record.ofEarlierGroup(self).updated(self, log, false));
+    }
+
+    /** The file groups of the servers that match, and know any voters. */
+    private static Map<RaftPeer, Referral.View> viewsOfFiles(Survey sources, Predicate<Referral> counts) {
+        Map<RaftPeer, Referral.View> views = new HashMap<>();
+        sources.replies().forEach((server, reply) -> {
+            Referral.View files = reply.files();
+            if (files != null
+                    && !files.members().voters().isEmpty()
+                    && reply.record().ownsFiles()
+                    && counts.test(reply)) {
+                views.put(server, files);
+            }
+        });
+        return views;
     }
 
     /** The group's files may still be on a former member. One that has seen more of this log has the right history. */

@@ -54,19 +54,25 @@ public record GroupRecord(
      * @param founders the voters with which the group was added here, or else none or those of an earlier addition
      * @param returns true if those were the last voters of the deleted group, as far as this server knows
      * @param hadReturned true if that was so before the group was added here again. Other founders may still need it
+     * @param firstVote the first one in an earlier log, if this server has not had its group's files since
      */
     record Origin(
-            boolean isUnchecked, boolean hasJoined, Set<RaftPeerId> founders, boolean returns, boolean hadReturned) {
-        static final Origin UNKNOWN = new Origin(false, false, Set.of(), false, false);
-        static final Origin JOINED = new Origin(false, true, Set.of(), false, false);
+            boolean isUnchecked,
+            boolean hasJoined,
+            Set<RaftPeerId> founders,
+            boolean returns,
+            boolean hadReturned,
+            Vote firstVote) {
+        static final Origin UNKNOWN = new Origin(false, false, Set.of(), false, false, Vote.NONE);
+        static final Origin JOINED = new Origin(false, true, Set.of(), false, false, Vote.NONE);
 
-        static Origin returningTo(Set<RaftPeerId> founders) {
-            return new Origin(true, true, founders, true, false);
+        Origin returningTo(Set<RaftPeerId> voters) {
+            return new Origin(true, true, voters, true, false, firstVote);
         }
 
         /** The former founders stay, because the new log may be that of the same group. */
-        Origin unchecked() {
-            return new Origin(true, true, founders, false, returns || hadReturned);
+        Origin unchecked(Vote first) {
+            return new Origin(true, true, founders, false, returns || hadReturned, first);
         }
 
         /** Returns true if the new log has not shown yet whether the group continues, returns, or is another one. */
@@ -79,12 +85,47 @@ public record GroupRecord(
         }
 
         Origin checked() {
-            return new Origin(false, hasJoined, founders, returns, hadReturned);
+            return new Origin(false, hasJoined, founders, returns, hadReturned, firstVote);
         }
 
         Origin withoutReturn() {
-            return new Origin(isUnchecked, hasJoined, founders, false, false);
+            return new Origin(isUnchecked, hasJoined, founders, false, false, Vote.NONE);
         }
+    }
+
+    /**
+     * A founder's opinion on whether the group that has begun on these servers is the deleted one.
+     *
+     * @param log the hash of that group's changes of members, which tells two votes of the same founders apart
+     */
+    record Vote(Set<RaftPeerId> founders, int log, boolean returns) {
+        static final Vote NONE = new Vote(Set.of(), 0, false);
+
+        boolean isForReturnTo(Set<RaftPeerId> voters) {
+            return returns && founders.equals(voters);
+        }
+
+        Vote opposite() {
+            return new Vote(founders, log, !returns);
+        }
+    }
+
+    private Vote firstVote() {
+        if (ownsFiles()) {
+            return Vote.NONE;
+        }
+        boolean hasVoted = origin.returns() || (!origin.isUnchecked() && hasBegunAnew());
+        return hasVoted && origin.firstVote().equals(Vote.NONE)
+                ? new Vote(origin.founders(), trail.changes().hashCode(), origin.returns())
+                : origin.firstVote();
+    }
+
+    /** Returns true if this server has seen its group begin, and has not taken that for a return. */
+    boolean hasBegunAnew() {
+        return !origin.founders().isEmpty()
+                && trail.changes().containsKey(0L)
+                && !origin.returns()
+                && !origin.hadReturned();
     }
 
     boolean ownsFiles() {
@@ -98,10 +139,7 @@ public record GroupRecord(
 
     /** Returns true if this server had a log of that history when it founded a new group. */
     boolean disowns(RaftPeerId self, UUID other) {
-        boolean hasFounded = origin.founders().contains(self)
-                && trail.changes().containsKey(0L)
-                && !origin.returns()
-                && !origin.hadReturned();
+        boolean hasFounded = origin.founders().contains(self) && hasBegunAnew();
         return other.equals(history) && !isConfirmed && doubted.isEmpty() && hasFounded;
     }
 
@@ -180,7 +218,7 @@ public record GroupRecord(
         boolean isUsed = isConfirmed || history != null || !trail.addresses().isEmpty();
         return with(trail.inNewLog())
                 .withPending(Trail.EMPTY)
-                .with(isUsed && mayBeAnother ? origin.unchecked() : Origin.JOINED);
+                .with(isUsed && mayBeAnother ? origin.unchecked(firstVote()) : Origin.JOINED);
     }
 
     /**
@@ -220,7 +258,7 @@ public record GroupRecord(
         if (log == null || replays(self, log)) {
             return this;
         }
-        if (isRemoved && !hasBecomeMember(self, log)) {
+        if (isRemoved && !hadCaughtUp() && !hasBecomeMember(self, log)) {
             // If this server was a member after all, deleteFiles must not take the group for a deleted one.
             return log.mayHideMembership() ? with(trail.withUncertain(log.fellowsOf(self, -1))) : this;
         }
@@ -239,7 +277,12 @@ public record GroupRecord(
     }
 
     private boolean replays(RaftPeerId self, @Nullable ApplicationLog log) {
-        return log != null && log.isReplayOf(trail.changes(), self);
+        return log != null && !hadCaughtUp() && log.isReplayOf(trail.changes(), self);
+    }
+
+    /** Returns true if the new log has shown this server as a current member, which a restart hides for a while. */
+    private boolean hadCaughtUp() {
+        return !pending.changes().isEmpty();
     }
 
     /** Returns false if the addition of this server may have been aborted, so that its log proves nothing. */
@@ -257,7 +300,7 @@ public record GroupRecord(
         Set<RaftPeerId> founders = log.foundersWith(self);
         if (trail.endsWith(founders)
                 && (isComplete || Trail.ids(log.initial().voters()).equals(Set.of(self)))) {
-            return with(Origin.returningTo(founders));
+            return with(origin.returningTo(founders));
         }
         if (!isComplete) {
             return this;
@@ -319,6 +362,7 @@ public record GroupRecord(
                 .count();
         boolean haveLeft = !founders.isEmpty() && log.isCaughtUp() && 2 * staying <= founders.size();
         boolean hasJoined = (origin.hasJoined() && !isFounder) || (haveLeft && !isConfirmed);
-        return new Origin(origin.isUnchecked(), hasJoined, founders, origin.returns(), origin.hadReturned());
+        return new Origin(
+                origin.isUnchecked(), hasJoined, founders, origin.returns(), origin.hadReturned(), origin.firstVote());
     }
 }

@@ -1,5 +1,6 @@
 package io.filereplication.beside;
 
+import io.filereplication.beside.GroupRecord.Vote;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -29,12 +30,41 @@ final class GroupReturn {
         this.fellows = group.survey();
     }
 
-    /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */
     Step decide() {
         Set<RaftPeerId> founders = record.origin().founders();
         if (!facts.firstVoters().isEmpty() && !founders.equals(Trail.ids(facts.firstVoters()))) {
             return new Step.Store(record.withoutReturn()); // Release 0.8.0 has mistaken an addition for a return.
         }
+        return objectionToFirstVote().orElseGet(() -> countVotes(founders));
+    }
+
+    /** All founders agree to a second return, even if they would have outvoted this server on the first one. */
+    private Optional<Step> objectionToFirstVote() {
+        Vote first = record.origin().firstVote();
+        if (!first.returns() || !record.isConfirmed() || record.history() == null) {
+            return Optional.empty();
+        }
+        Survey founders = Objects.requireNonNull(facts.survey()).only(first.founders());
+        int objecting = founders.servers(reply -> objectsTo(first, reply)).size();
+        if (2 * objecting >= first.founders().size()) {
+            return Optional.of(new Step.Store(record.withoutClaims().ofEarlierGroup(self)));
+        }
+        List<RaftPeer> silent = List.copyOf(founders.silent().keySet());
+        return 2 * (objecting + silent.size()) >= first.founders().size()
+                ? Optional.of(waitFor(silent, "start the servers that are down"))
+                : Optional.empty();
+    }
+
+    /** A founder that has left before the second return still has its record from the time of the vote. */
+    private static boolean objectsTo(Vote vote, Referral reply) {
+        GroupRecord other = reply.record();
+        boolean hasLeft = !reply.hasApplication() && other.origin().founders().equals(vote.founders());
+        return other.origin().firstVote().equals(vote.opposite())
+                || (hasLeft && other.hasBegunAnew() && !other.isConfirmed());
+    }
+
+    /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */
+    private Step countVotes(Set<RaftPeerId> founders) {
         int agreeing = founders.contains(self) ? 1 : 0;
         List<RaftPeer> undecided = new ArrayList<>(fellows.silent().keySet());
         for (Map.Entry<RaftPeer, Referral> each : fellows.replies().entrySet()) {
@@ -58,10 +88,13 @@ final class GroupReturn {
             return new Step.Store(record.with(record.origin().checked()));
         }
         return 2 * (agreeing + undecided.size()) > founders.size()
-                ? new Step.Wait(
-                        Step.Pace.URGENTLY,
-                        "until " + Survey.names(undecided) + " can confirm that they return: add that group there")
+                ? waitFor(undecided, "add that group there")
                 : new Step.Store(afterFailedReturn(founders));
+    }
+
+    private static Step waitFor(List<RaftPeer> founders, String wayOut) {
+        return new Step.Wait(
+                Step.Pace.URGENTLY, "until " + Survey.names(founders) + " can confirm that they return: " + wayOut);
     }
 
     /** A founder that the new group has removed meanwhile no longer has the log that would show its mistake. */
@@ -80,7 +113,9 @@ final class GroupReturn {
         GroupRecord other = reply.record();
         Set<RaftPeerId> founders = record.origin().founders();
         if (other.origin().returns()) {
-            return reply.runsApplication() || other.origin().hasReturnedTo(founders);
+            return reply.runsApplication()
+                    || other.origin().hasReturnedTo(founders)
+                    || other.origin().firstVote().isForReturnTo(founders);
         }
         // A founder that was removed and added again has given its vote in its former log.
         return Stream.concat(Stream.of(other), other.doubted().stream())

@@ -2,6 +2,7 @@ package io.filereplication.beside;
 
 import io.filereplication.beside.GroupRecord.Origin;
 import io.filereplication.beside.GroupRecord.State;
+import io.filereplication.beside.GroupRecord.Vote;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.setup.FileGroupDirectories;
 import java.io.IOException;
@@ -57,6 +58,7 @@ public final class RecordFormat {
     private static final String LAST = "last.";
     private static final String CHANGE = "change.";
     private static final String FOUNDER = "founder.";
+    private static final String FIRST_VOTE = "first-vote.";
     private static final String WITNESS = "witness.";
     private static final String WITNESSES = "witnesses";
     private static final String REMOVAL = "removal.";
@@ -94,7 +96,8 @@ public final class RecordFormat {
                         directories.hasJoined(),
                         origin.founders(),
                         origin.returns(),
-                        origin.hadReturned()),
+                        origin.hadReturned(),
+                        origin.firstVote()),
                 stored.doubted(),
                 stored.pending());
     }
@@ -168,9 +171,15 @@ public final class RecordFormat {
                         flag(stored, JOINED),
                         ids(stored, FOUNDER),
                         flag(stored, "returns"),
-                        flag(stored, "had-returned")),
+                        flag(stored, "had-returned"),
+                        vote(section(stored, FIRST_VOTE))),
                 List.of(),
                 Trail.EMPTY);
+    }
+
+    private static Vote vote(Properties stored) {
+        return new Vote(
+                ids(stored, FOUNDER), Integer.parseInt(stored.getProperty("log", "0")), flag(stored, "returns"));
     }
 
     private static Trail trail(Properties stored, boolean knowsLast) {
@@ -256,6 +265,9 @@ public final class RecordFormat {
         setFlag(stored, "returns", record.origin().returns());
         setFlag(stored, "had-returned", record.origin().hadReturned());
         setIds(stored, FOUNDER, record.origin().founders());
+        if (!record.origin().firstVote().equals(Vote.NONE)) {
+            setSection(stored, FIRST_VOTE, toProperties(record.origin().firstVote()));
+        }
         for (int number = 0; number < record.doubted().size(); number++) {
             setSection(
                     stored, DOUBTED + number + ".", withJoined(record.doubted().get(number)));
@@ -263,6 +275,14 @@ public final class RecordFormat {
         if (!record.pending().equals(Trail.EMPTY)) {
             setSection(stored, PENDING, toProperties(record.pending()));
         }
+        return stored;
+    }
+
+    private static Properties toProperties(Vote vote) {
+        Properties stored = new Properties();
+        setIds(stored, FOUNDER, vote.founders());
+        stored.setProperty("log", Integer.toString(vote.log()));
+        setFlag(stored, "returns", vote.returns());
         return stored;
     }
 

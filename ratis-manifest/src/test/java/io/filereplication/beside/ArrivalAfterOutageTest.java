@@ -76,6 +76,10 @@ class ArrivalAfterOutageTest {
             strings = {
                 "create1 put cut stall1 join2 join3 leaveWhileDown1 snapshot join1",
                 "create1 put cut stall1 join2 join3 leaveWhileDown1 return join1",
+                "create21 put join4 delete upgrade deleteFiles create3 put cut join1 leave1 restart join1 join4"
+                        + " leave1 join2 leaveWhileDown3 return join3 healWithout2",
+                "create4 put join3 cut join1 delete deleteFiles2 create4 put cut join1 join3 leaveWhileDown4 join2"
+                        + " snapshot return snapshot join4 healWithout4",
                 "create1 put cut stall1 join2 leave1 snapshot upgrade join1",
                 "create4 put delete create1 put cut stall1 join2 join3 leaveWhileDown1 snapshot join1 join4"
                         + " leaveButKeepGroup4",
@@ -117,6 +121,35 @@ class ArrivalAfterOutageTest {
             })
     void aFounderThatIsRemovedAtOnceStillConfirmsTheReturn(String steps) {
         assertRecoversFrom(steps);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "create23 put delete deleteFiles2 cut create23 return",
+                "create23 put delete deleteFiles2 cut create23 return restart return",
+                "create23 put delete deleteFiles2 cut create23 join1 return",
+                "create123 put delete deleteFiles12 cut create123 return healWithout2",
+                "create23 put delete deleteFiles2 cut create23 leave2 return",
+                "create2 put cut joinWithPeers4 return return",
+                "create32 put leave3 join3 delete deleteFiles2 cut create4 join1 return leave1 join2 return return"
+                        + " join1 leaveWhileDown4 return leave2 healWithout3",
+                "create23 put cut return join1 return"
+            })
+    void aReturnBeforeTheVoteOnTheLastOneKeepsTheResultOfThatVote(String steps) {
+        assertRecoversFrom(steps);
+    }
+
+    @Test
+    void aLogThatHasCaughtUpIsNoReplayAfterARestart() {
+        assertRecoversFrom("create4 put joinWithPeers2 cut leave4 delete deleteFiles create4 put cut return"
+                + " joinWithPeers2 snapshot restart return leave2");
+    }
+
+    @Test
+    void aMemberWithOnlyTheStartOfTheLogDoesNotKnowTheVoters() {
+        assertRecoversFrom("create3 put join4 leave3 cut join3 leave3 return join3 join1 join2 leave3"
+                + " leaveWhileDown4 join4 join3");
     }
 
     private static void assertRecoversFrom(String steps) {
