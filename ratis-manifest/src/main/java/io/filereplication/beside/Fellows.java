@@ -122,7 +122,8 @@ final class Fellows {
      */
     private boolean rememberEnd(RaftPeerId server, Trail claimed, GroupRecord record) {
         Trail present = record.trail();
-        if (claimed.hasRemovalOf(server) || present.changes().isEmpty() || mayKnowFiles()) {
+        boolean hasStoredEnd = claimed.hasRemovalOf(server) && !claimed.hasLastVoter(server);
+        if (hasStoredEnd || present.changes().isEmpty() || mayKnowFiles()) {
             return false;
         }
         boolean wasMember = rememberEarlierMembership(server, record);

@@ -124,9 +124,12 @@ final class GroupReturn {
 
     private boolean mayHaveHadThisLog(RaftPeerId server, Trail other) {
         ApplicationLog log = facts.local().log();
-        return group.rememberRemoval(server, other)
-                || (log != null
-                        && (!log.hasAlwaysHad(server) || log.confirmsMoreOf(other.changes(), Trail.EMPTY.changes())));
+        if (group.rememberRemoval(server, other)) {
+            return true;
+        }
+        return log == null
+                ? record.trail().sharesRemovalOf(server, other)
+                : !log.hasAlwaysHad(server) || log.confirmsMoreOf(other.changes(), Trail.EMPTY.changes());
     }
 
     /**

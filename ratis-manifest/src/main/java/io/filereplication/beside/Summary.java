@@ -20,6 +20,9 @@ public final class Summary {
 
     private final boolean hasApplication;
     private final @Nullable UUID history;
+    /** The log of the application's group, if it names every server to which the files can have followed it. */
+    private final @Nullable ApplicationLog wholeLog;
+
     private final Optional<Problem> wait;
     private final Optional<Problem> stay;
     private final Optional<Problem> closedApplication;
@@ -33,6 +36,7 @@ public final class Summary {
     Summary(boolean hasApplication, @Nullable UUID history) {
         this.hasApplication = hasApplication;
         this.history = history;
+        this.wholeLog = null;
         this.wait = Optional.empty();
         this.stay = Optional.empty();
         this.closedApplication = Optional.empty();
@@ -51,6 +55,10 @@ public final class Summary {
         boolean hasSurvey = facts.survey() != null;
         hasApplication = own != null;
         history = facts.record().ownsFiles() ? facts.record().history() : null;
+        boolean follows = facts.kind() == LocalGroup.Kind.MANAGED && facts.followsMembers();
+        wholeLog = follows && history == null && !facts.firstVoters().isEmpty()
+                ? facts.local().log()
+                : null;
         index = own == null ? Long.MAX_VALUE : own.index();
         difference = files == null ? new Following.Difference(NOBODY, NOBODY) : Following.difference(facts);
         wayOut = wayOut(facts, obstacle);
@@ -147,7 +155,7 @@ public final class Summary {
     public boolean acceptsLog(RaftPeerId leader, String ofLeader, GroupMembers members, boolean isEmpty) {
         boolean isListed = members.find(leader) != null;
         return history == null
-                ? isListed || members.voters().isEmpty()
+                ? isListed || (members.voters().isEmpty() && (wholeLog == null || wholeLog.mentions(leader)))
                 : history.toString().equals(ofLeader) || (isListed && !isEmpty);
     }
 

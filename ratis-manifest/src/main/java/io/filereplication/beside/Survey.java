@@ -80,6 +80,8 @@ record Survey(Map<RaftPeer, Referral> replies, Map<RaftPeer, Silence> silent) {
                 pending.addAll(Trail.ids(reply.members()));
                 if (!reply.record().origin().isUnchecked()) {
                     pending.addAll(reply.record().trail().current());
+                } else if (reply.record().origin().returns()) {
+                    pending.addAll(reply.record().origin().founders());
                 }
             }
         }

@@ -64,6 +64,8 @@ class ArrivalAfterOutageTest {
                 "create1 put join2 leave2 cut join4 return snapshot join2 leave1 join1 snapshot restart",
                 "create2 put cut join1 return leave1 join4 join3 leaveWhileDown2 join2 leave3",
                 "create13 put cut return leave1 snapshot join1 restart",
+                "create3 put join4 cut upgrade return snapshot leave4 snapshot join4 join1 leaveWhileDown3 snapshot"
+                        + " restart join2 healWithout1",
                 "create12 put cut return join4 leave4 snapshot join4 leaveWhileDown1 join1",
                 "create2 put cut restart join3 restart return join1 leaveWhileDown3 snapshot join3 leave3"
             })
@@ -81,6 +83,9 @@ class ArrivalAfterOutageTest {
                 "create4 put join3 cut join1 delete deleteFiles2 create4 put cut join1 join3 leaveWhileDown4 join2"
                         + " snapshot return snapshot join4 healWithout4",
                 "create1 put cut stall1 join2 leave1 snapshot upgrade join1",
+                "create12 put leave2 joinSlowlyWithPeers3 cut leave1 joinSlowlyWithPeers1 return leave3"
+                        + " joinSlowlyWithPeers2 joinSlowlyWithPeers4 leaveWhileDown1 return joinSlowlyWithPeers1"
+                        + " healWithout4",
                 "create4 put delete create1 put cut stall1 join2 join3 leaveWhileDown1 snapshot join1 join4"
                         + " leaveButKeepGroup4",
                 "create1 put cut stall1 join4 leave1 join2 leave4 snapshot upgrade join1 leave2"
@@ -104,6 +109,8 @@ class ArrivalAfterOutageTest {
     @ValueSource(
             strings = {
                 "create2 put join4 leave2 cut join2 leave4 join1 return snapshot leave2 snapshot",
+                "create1 put joinWithPeers4 joinWithPeers2 cut upgrade restart snapshot leaveWhileDown2 leave4"
+                        + " joinWithPeers2 leave1 joinWithPeers3 snapshot return leave2 healWithout3",
                 "create42 put cut leave2 snapshot join3 leave4 join2 snapshot join1 leaveWhileDown3 snapshot join3"
             })
     void theRecordOfARemovedServerStillLeadsToTheFiles(String steps) {

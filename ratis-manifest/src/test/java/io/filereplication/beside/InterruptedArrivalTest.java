@@ -19,6 +19,35 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Rare sequences that {@link GroupSimulation} has found. They are scripted, because each change alters its seeds. */
 class InterruptedArrivalTest extends ScriptedCluster {
+
+    @Test
+    void aServerThatHasForgottenAnEarlierGroupRejectsItsLeader() {
+        FakeServer n4 = cluster.servers.get(3);
+        create(n1, n2, n4);
+        assertServesGroup(n1);
+        stalled.addAll(List.of(n2.peer.getId(), n4.peer.getId()));
+        List.of(n1, n2, n4).forEach(this::remove);
+        n1.stop();
+        n1.stored = GroupRecord.NONE;
+        n1.filesLog = null;
+        n1.root = null;
+        n1.hasSeenEstablished = false;
+        n1.isCutOff = true;
+        n1.start();
+        forgetFiles();
+        create(n3);
+        assertServesGroup(n3);
+
+        stalled.add(n3.peer.getId());
+        add(n1, voters());
+        configure(n3, n1);
+        n1.owner.onInvited(FakeCluster.ID);
+        cluster.time.pass(Duration.ofSeconds(5));
+        resume(n1);
+
+        assertServesGroup(n1);
+    }
+
     @Test
     void aLogThatWasNeverCheckedDoesNotBringBackTheFilesOfAnEarlierGroup() {
         create(n1, n2);
