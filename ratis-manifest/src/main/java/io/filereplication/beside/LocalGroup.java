@@ -112,6 +112,9 @@ public interface LocalGroup {
      */
     void open(boolean usesLog) throws IOException;
 
+    /** The open parts accept no more changes, and serve no peer. Does not wait for Ratis. */
+    void abandonParts();
+
     /** Adds the file group to the server. Waits for the thread of Ratis that also calls the application's registry. */
     void start(Step.Start start) throws IOException;
 

@@ -160,7 +160,11 @@ final class OwnedGroup {
                 next = (mayReturn ? next : next.withoutClaims()).onNewLog(added.kind() == LocalGroup.Kind.MANAGED);
             }
             next = store(stored, next.in(GroupRecord.State.SERVING));
-            return opens ? open(added, next) : next;
+            if (opens) {
+                return open(added, next);
+            }
+            added.abandonParts(); // They may be those of an earlier group, in which a put would be lost.
+            return next;
         });
     }
 

@@ -16,7 +16,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Starts and stops the parts of a group. A node serves, pulls and writes only when its standing allows that, so the
- * parts start some time after the server. Thread-safe. Only {@link #onReplaced} blocks.
+ * parts start some time after the server. Thread-safe. Only {@link #onReplaced} and {@link #abandon} block.
  */
 final class GroupLifecycle {
     private static final Logger LOG = LoggerFactory.getLogger(GroupLifecycle.class);
@@ -117,6 +117,12 @@ final class GroupLifecycle {
         stopServing();
         calls.abortCalls(); // first, or they would only report that the puller has closed
         puller.close();
+    }
+
+    /** Stops serving, and fails all changes, in parts that cannot be closed yet. */
+    void abandon() {
+        stopServing();
+        calls.close();
     }
 
     /** Stops serving for good. Peers then get the same response as from a server without this group. */

@@ -330,6 +330,11 @@ final class HostedGroup implements LocalGroup {
         }
     }
 
+    @Override
+    public void abandonParts() {
+        Optional.ofNullable(table.find(directories.id())).ifPresent(parts -> parts.lifecycle.abandon());
+    }
+
     private GroupBeside beside() throws IOException {
         return table.beside(directories.id()).orElseThrow(() -> new IOException("The files are closed"));
     }

@@ -144,7 +144,7 @@ final class FakeCluster {
     /** Makes one attempt to put a new file on a server with the application's group. */
     boolean put(FakeServer writer) {
         FakeRaft.Member member = writer.files();
-        FakeRaft.Member leader = member == null || member.isClosed ? null : member.leader;
+        FakeRaft.Member leader = member == null || member.isClosed || writer.isAbandoned ? null : member.leader;
         if (leader == null || !leader.isStable() || leader.log.history() == null || writer.application() == null) {
             return false;
         }
@@ -204,11 +204,7 @@ final class FakeCluster {
         boolean isMember = server.application() != null
                 && (layout.all().contains(server.peer) || server.applicationLog.last == null)
                 && !isDeleted;
-        // A log that was being started when the group was added is closed by the next step.
-        if (isMember
-                && server.stored.ownsFiles()
-                && !hasEarlierRelease()
-                && !allowed.containsAll(server.filesLog.files())) {
+        if (isMember && !server.isAbandoned && !hasEarlierRelease() && !allowed.containsAll(server.filesLog.files())) {
             fail("Rule 4: " + server + " serves " + server.filesLog.files() + ", but the group has only " + allowed);
         }
         if (server.stored.state() == GroupRecord.State.LEFT) {

@@ -39,6 +39,9 @@ final class FakeServer {
     @Nullable
     Group opened;
 
+    /** True if the open parts reject puts. */
+    boolean isAbandoned;
+
     /** True if the server opens any log, and sends no record, as release 0.7.0 does. */
     boolean isEarlierRelease;
 
@@ -276,6 +279,12 @@ final class FakeServer {
             root = root != null ? root : new HashSet<>();
             filesLog = filesLog == null || filesLog.last == null ? null : filesLog;
             opened = this;
+            isAbandoned = false;
+        }
+
+        @Override
+        public void abandonParts() {
+            isAbandoned = true;
         }
 
         private void closeParts() {

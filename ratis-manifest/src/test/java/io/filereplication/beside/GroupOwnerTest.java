@@ -28,6 +28,7 @@ class GroupOwnerTest {
 
     private final GroupOwner owner = new GroupOwner(SELF.getId(), new ThreadScheduler("owner", 100));
     private final CompletableFuture<Void> isBlocked = new CompletableFuture<>();
+    private final CompletableFuture<Void> isAbandoned = new CompletableFuture<>();
 
     @AfterEach
     void close() {
@@ -50,6 +51,7 @@ class GroupOwnerTest {
                 case "kind" -> LocalGroup.Kind.MANAGED;
                 case "equals" -> proxy == arguments[0];
                 case "isNew", "followsMembers" -> false;
+                case "abandonParts" -> isAbandoned.complete(null);
                 case "load" -> record;
                 case "inspect" ->
                     new LocalGroup.Inspection(
@@ -96,5 +98,8 @@ class GroupOwnerTest {
         assertThat(isBlocked).succeedsWithin(TIMEOUT);
 
         assertThat(owner.arrive(group(id, "none"))).succeedsWithin(TIMEOUT);
+        assertThat(isAbandoned.isDone())
+                .as("the earlier parts stay open, but reject puts")
+                .isEqualTo(method.equals("start"));
     }
 }

@@ -96,6 +96,24 @@ class DepartureTest {
     }
 
     @Test
+    void abandonedPartsRejectPutsAndKeepTheirFiles() throws Exception {
+        Host host = new Host();
+        host.start().add(id, host);
+        host.put(id, "kept");
+        ReplicatedGroup earlier = host.server.group(id);
+
+        earlier.parts().beside().orElseThrow().hosted.abandonParts();
+
+        Path source = Files.writeString(directory.resolve("source"), "rejected");
+        assertThatThrownBy(() -> earlier.files().put(FilePath.of("rejected"), source, Attributes.NONE))
+                .hasMessageContaining("closed");
+        host.remove(id);
+        host.add(id, host);
+        host.awaitFile(id, "kept");
+        assertThat(host.server.files(id).get(FilePath.of("rejected"))).isNull();
+    }
+
+    @Test
     void aStorageRootThatContainsTheSecretIsNotDeleted() throws Exception {
         Host host = new Host();
         Path root = Files.createDirectory(directory.resolve("root"));
