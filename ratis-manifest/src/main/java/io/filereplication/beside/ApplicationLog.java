@@ -5,6 +5,7 @@ import io.filereplication.membership.GroupMembers;
 import io.filereplication.workaround.ConfigurationHistory;
 import io.filereplication.workaround.InitialPeers;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -15,6 +16,7 @@ import java.util.TreeMap;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
@@ -112,9 +114,13 @@ public record ApplicationLog(
 
     /** A server that joins again replays the configurations of its earlier membership, which look current. */
     private static boolean isCaughtUp(RaftServer.Division division, RaftConfiguration newest) {
-        return division.getInfo().isAlive()
-                && Replica.isCurrent(division, newest)
-                && division.getCommitInfos().stream()
+        if (!division.getInfo().isAlive() || !Replica.isCurrent(division, newest)) {
+            return false;
+        }
+        Collection<CommitInfoProto> commits = division.getCommitInfos();
+        // The other members' indexes come with an append, but not with a snapshot.
+        return (division.getInfo().isLeader() || commits.size() > 1)
+                && commits.stream()
                         .allMatch(member ->
                                 member.getCommitIndex() < division.getRaftLog().getNextIndex());
     }
@@ -311,8 +317,15 @@ public record ApplicationLog(
         return configurations.get(configurations.size() - 1);
     }
 
-    /** Returns true if the only membership of {@code self} ends with the voters that it knew before it had this log. */
+    /**
+     * Returns true if the only membership of {@code self} ends with the voters that it knew before it had this log, or
+     * if it is a founder that has missed its removal. A founder's own first log would have begun with peers.
+     */
     boolean replaysRemovalOf(RaftPeerId self, Trail known) {
+        boolean hasMissedRemoval = isNew
+                && Trail.ids(firstVoters()).contains(self)
+                && known.hasLastVoter(self)
+                && match(known.changes()) == Match.SAME;
         return initial.voters().isEmpty()
                 && match(known.changes()) != Match.DIFFERENT
                 && !hasAddedAgain(self)
@@ -320,7 +333,8 @@ public record ApplicationLog(
                         .dropWhile(each -> !each.has(self))
                         .dropWhile(each -> each.has(self))
                         .limit(1)
-                        .anyMatch(each -> Trail.ids(each.voters()).equals(known.lastVoters()));
+                        .anyMatch(each ->
+                                hasMissedRemoval || Trail.ids(each.voters()).equals(known.lastVoters()));
     }
 
     /**

@@ -83,6 +83,9 @@ class ArrivalAfterOutageTest {
                 "create4 put join3 cut join1 delete deleteFiles2 create4 put cut join1 join3 leaveWhileDown4 join2"
                         + " snapshot return snapshot join4 healWithout4",
                 "create1 put cut stall1 join2 leave1 snapshot upgrade join1",
+                "create1 put cut stall1 join2 join3 leaveWhileDown1 abortJoin1",
+                "create23 put cut return join1 leaveWhileDown3 abortJoin3",
+                "create41 put cut return leave4 join2 join3 return leaveWhileDown1 leave2 abortJoin1",
                 "create12 put leave2 joinSlowlyWithPeers3 cut leave1 joinSlowlyWithPeers1 return leave3"
                         + " joinSlowlyWithPeers2 joinSlowlyWithPeers4 leaveWhileDown1 return joinSlowlyWithPeers1"
                         + " healWithout4",

@@ -37,6 +37,7 @@ final class OutageScript extends ScriptedCluster {
             case "join" -> join(servers.get(0), false);
             case "joinWithPeers" -> join(servers.get(0), true);
             case "joinSlowlyWithPeers" -> joinSlowly(servers.get(0));
+            case "abortJoin" -> abortJoin(servers.get(0));
             case "leave" -> leave(servers.get(0));
             case "leaveWhileDown" -> leaveWhileDown(servers.get(0));
             case "leaveButKeepGroup" -> removeMember(servers.get(0));
@@ -86,11 +87,21 @@ final class OutageScript extends ScriptedCluster {
         members.add(server);
         cluster.layout = voters(members());
         add(server, cluster.layout);
+        replayLogTo(server);
+        configure(members());
+    }
+
+    private void abortJoin(FakeServer server) {
+        add(server, voters());
+        replayLogTo(server);
+        remove(server);
+    }
+
+    private void replayLogTo(FakeServer server) {
         FakeRaft.Log source = members.get(0).applicationLog;
         server.applicationLog.last = source.committed;
         server.applicationLog.committed = source.committed;
         cluster.time.pass(Duration.ofSeconds(3));
-        configure(members());
     }
 
     private void removeMember(FakeServer server) {
