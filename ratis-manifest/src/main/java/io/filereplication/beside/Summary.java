@@ -56,7 +56,7 @@ public final class Summary {
         hasApplication = own != null;
         history = facts.record().ownsFiles() ? facts.record().history() : null;
         boolean follows = facts.kind() == LocalGroup.Kind.MANAGED && facts.followsMembers();
-        wholeLog = follows && history == null && !facts.firstVoters().isEmpty() && mayLearnHistory(facts)
+        wholeLog = follows && history == null && !facts.firstVoters().isEmpty()
                 ? facts.local().log()
                 : null;
         index = own == null ? Long.MAX_VALUE : own.index();
@@ -136,14 +136,6 @@ public final class Summary {
                 : "Find the cause in this server's log, fix it, and restart the server";
         return Code.APPLICATION_GROUP_CLOSED.problem("Ratis has closed the application's " + facts.id()
                 + " on this server, so its state machine gets no more entries. " + wayOut);
-    }
-
-    /** Otherwise the files may be on a member from before a return, which the log does not name. */
-    private static boolean mayLearnHistory(Facts facts) {
-        Survey survey = facts.survey();
-        return facts.ownMembers().without(facts.self()).all().stream()
-                .map(member -> survey == null ? null : survey.replies().get(member))
-                .anyMatch(reply -> reply == null || reply.history() != null);
     }
 
     /** Returns false from about a second after the application has removed its group. */

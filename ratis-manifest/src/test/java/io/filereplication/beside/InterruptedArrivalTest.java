@@ -41,6 +41,8 @@ class InterruptedArrivalTest extends ScriptedCluster {
         stalled.add(n3.peer.getId());
         add(n1, voters());
         configure(n3, n1);
+        configure(n1);
+        remove(n3);
         n1.owner.onInvited(FakeCluster.ID);
         cluster.time.pass(Duration.ofSeconds(5));
         resume(n1);
