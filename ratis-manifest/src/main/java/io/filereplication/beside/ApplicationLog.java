@@ -5,7 +5,6 @@ import io.filereplication.membership.GroupMembers;
 import io.filereplication.workaround.ConfigurationHistory;
 import io.filereplication.workaround.InitialPeers;
 import java.util.ArrayList;
-import java.util.Collection;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -16,7 +15,6 @@ import java.util.TreeMap;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
@@ -114,13 +112,9 @@ public record ApplicationLog(
 
     /** A server that joins again replays the configurations of its earlier membership, which look current. */
     private static boolean isCaughtUp(RaftServer.Division division, RaftConfiguration newest) {
-        if (!division.getInfo().isAlive() || !Replica.isCurrent(division, newest)) {
-            return false;
-        }
-        Collection<CommitInfoProto> commits = division.getCommitInfos();
-        // The other members' indexes come with an append, but not with a snapshot.
-        return (division.getInfo().isLeader() || commits.size() > 1)
-                && commits.stream()
+        return division.getInfo().isAlive()
+                && Replica.isCurrent(division, newest)
+                && division.getCommitInfos().stream()
                         .allMatch(member ->
                                 member.getCommitIndex() < division.getRaftLog().getNextIndex());
     }
