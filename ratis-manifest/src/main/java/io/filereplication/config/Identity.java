@@ -135,7 +135,7 @@ public final class Identity {
                 .map(name -> log.resolve(name).toFile().list())
                 .filter(Objects::nonNull)
                 .flatMap(Stream::of)
-                .anyMatch(name -> !name.startsWith("raft-meta") && !name.equals(RaftDirectory.REPLAY_MARKER));
+                .anyMatch(name -> !name.startsWith("raft-meta") && !name.startsWith(RaftDirectory.REPLAY_MARKER));
         if (!hasEntries) {
             return;
         }

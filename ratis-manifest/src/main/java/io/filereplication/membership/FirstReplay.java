@@ -4,24 +4,33 @@ import io.filereplication.disk.DurableFiles;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.workaround.PrivateAccess;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Keeps a node that has started with an empty log from electing itself with a configuration that it only replays. Its
- * id may once have been the group's only voter, and such an election needs no vote that a member could reject.
+ * Keeps a node that has started with an empty log out of elections with a configuration that it only replays. Its id
+ * may once have been the group's only voter, or have formed a quorum with voters that have missed their removal.
  *
- * <p>The file {@code current/replaying} exists until the log first reaches a leader's term. Until then, a restart or a
- * leader's request pauses the elections, and {@link #check} lets a candidate continue. The log alone would not suffice,
- * because a true only voter that has stepped down for a higher term looks the same.
+ * <p>The file {@code current/replaying} exists until the log first reaches a leader's term and the {@link Target}.
+ * Until then, a restart or a leader's request pauses the elections, and {@link #check} lets a candidate continue. The
+ * log alone would not suffice, because a true only voter that has stepped down for a higher term looks the same.
  *
  * <p>Thread-safe. Ratis's lock of the group is taken before the lock of this object.
  */
 final class FirstReplay {
     /** Null before and after the replay. */
     private volatile RaftServer.@Nullable Division replaying;
+
+    private volatile Target target = new Target(-1, RaftLog.INVALID_LOG_INDEX);
+    /** The index in the file. */
+    private volatile long storedIndex = RaftLog.INVALID_LOG_INDEX;
+
+    /** The commit index in the first request of the leader of {@code term}. Each true leader has that entry. */
+    private record Target(long term, long index) {}
 
     /** Call this before Ratis opens the log. Blocks. */
     void start(RaftServer.Division division) throws IOException {
@@ -32,6 +41,11 @@ final class FirstReplay {
         if ((isEmpty || Files.exists(marker(division))) && PrivateAccess.setElectionsPaused(division, !isEmpty)) {
             replaying = division;
             DurableFiles.LOCAL.create(marker(division));
+            String stored = Files.readString(marker(division), StandardCharsets.ISO_8859_1);
+            if (stored.matches("[0-9]{1,18}")) {
+                storedIndex = Long.parseLong(stored);
+                target = new Target(-1, isEmpty ? RaftLog.INVALID_LOG_INDEX : storedIndex);
+            }
         }
     }
 
@@ -45,6 +59,18 @@ final class FirstReplay {
 
     boolean isActive() {
         return replaying != null;
+    }
+
+    /** Call this before Ratis gets the request of a leader. A later leader counts, because it may follow a recovery. */
+    void onLeader(long term, long commitIndex) {
+        if (isActive() && commitIndex >= 0 && term != target.term()) {
+            target = new Target(term, commitIndex);
+        }
+    }
+
+    /** Returns true if a log that ends at this index is known to lack committed entries. */
+    boolean isOutdated(long lastIndex) {
+        return isActive() && lastIndex < target.index();
     }
 
     /** Call this before Ratis gets a request that may change the configuration. */
@@ -72,12 +98,22 @@ final class FirstReplay {
         if (division == null) {
             return false;
         }
+        long index = target.index();
+        if (index != storedIndex && division.getInfo().isAlive()) {
+            DurableFiles.LOCAL.replace(
+                    marker(division),
+                    ".tmp",
+                    out -> out.write(Long.toString(index).getBytes(StandardCharsets.ISO_8859_1)));
+            storedIndex = index;
+        }
         // Ratis changes the role, the term and the configuration under this lock.
         synchronized (division) {
             if (!division.getInfo().isAlive()) {
                 return false;
             }
-            if (log.configurationIndex() < 0 ? isEstablished : log.hasOutdatedSoleVote()) {
+            if (log.configurationIndex() < 0
+                    ? isEstablished
+                    : isOutdated(log.flushedIndex()) || log.hasOutdatedSoleVote()) {
                 pause();
                 return log.configurationIndex() >= 0 && division.getInfo().isCandidate();
             }

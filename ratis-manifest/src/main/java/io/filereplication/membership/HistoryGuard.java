@@ -11,6 +11,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
+import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
@@ -21,6 +22,8 @@ import org.apache.ratis.proto.RaftProtos.StartLeaderElectionRequestProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.Attributes;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
@@ -224,7 +227,12 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         LogIdentity.Sender sender =
                 senders.computeIfAbsent(new GroupMember(group, from), unused -> new LogIdentity.Sender());
         return participation.rejection(
-                sender, new Rpc(type(message), from, address(message, request.getRequestorId())));
+                sender,
+                new Rpc(
+                        type(message),
+                        from,
+                        address(message, request.getRequestorId()),
+                        participation.isReplaying() ? progress(message) : null));
     }
 
     private static Rpc.Type type(Object message) {
@@ -232,6 +240,20 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
             return vote.hasCandidateLastEntry() ? Rpc.Type.VOTE : Rpc.Type.EMPTY_VOTE;
         }
         return message instanceof StartLeaderElectionRequestProto ? Rpc.Type.START_ELECTION : Rpc.Type.REPLICATION;
+    }
+
+    /** The field {@code leaderCommit} is of no use, because Ratis limits it to the entries that it sends. */
+    private static @Nullable TermIndex progress(Object message) {
+        if (message instanceof AppendEntriesRequestProto entries) {
+            long committed = entries.getCommitInfosList().stream()
+                    .mapToLong(CommitInfoProto::getCommitIndex)
+                    .max()
+                    .orElse(RaftLog.INVALID_LOG_INDEX);
+            return TermIndex.valueOf(entries.getLeaderTerm(), committed);
+        }
+        return message instanceof RequestVoteRequestProto vote && vote.hasCandidateLastEntry()
+                ? TermIndex.valueOf(vote.getCandidateLastEntry())
+                : null;
     }
 
     private static @Nullable RaftRpcRequestProto request(Object message) {

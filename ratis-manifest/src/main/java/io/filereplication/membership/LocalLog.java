@@ -66,7 +66,12 @@ final class LocalLog {
 
     /** Returns true while neither an entry nor a snapshot is on the disk. */
     boolean isEmpty() {
-        return log.getFlushIndex() < 0 && log.getSnapshotIndex() < 0;
+        return flushedIndex() < 0;
+    }
+
+    /** The index of the last entry on the disk, in the log or in the snapshot. */
+    long flushedIndex() {
+        return Math.max(log.getFlushIndex(), log.getSnapshotIndex());
     }
 
     /** The history of the committed entries, or null if there is none yet. */

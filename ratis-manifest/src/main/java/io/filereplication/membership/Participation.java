@@ -33,6 +33,7 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.protocol.TermIndex;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -130,10 +131,17 @@ public final class Participation implements ManifestListener, AutoCloseable {
             NodeLog log) {}
 
     /**
-     * The parts of a Raft RPC that determine if it is accepted. {@code address} is the sender's address, if the RPC
-     * contains it.
+     * The parts of a Raft RPC that determine if it is accepted.
+     *
+     * @param address the sender's, if the RPC contains it
+     * @param progress the last entry of a candidate, or the term and the commit index of a leader; null in other RPCs,
+     *     and after the {@link FirstReplay}
      */
-    record Rpc(Type type, NodeId from, @Nullable RaftPeer address) {
+    record Rpc(
+            Type type,
+            NodeId from,
+            @Nullable RaftPeer address,
+            @Nullable TermIndex progress) {
         enum Type {
             VOTE,
             /** A vote request of a candidate without log entries. */
@@ -396,7 +404,11 @@ public final class Participation implements ManifestListener, AutoCloseable {
         if (now.is(Kind.LOST)) {
             return Optional.of(self + " has lost its log, and must not vote again");
         }
+        TermIndex progress = rpc.progress();
         if (rpc.type() == Rpc.Type.REPLICATION) {
+            if (progress != null) {
+                replay.onLeader(progress.getTerm(), progress.getIndex());
+            }
             replay.pause();
             return now.is(Kind.WAITING)
                             || (now.is(Kind.ABSENT) && sender.members().contains(self))
@@ -411,6 +423,9 @@ public final class Participation implements ManifestListener, AutoCloseable {
         }
         if (rpc.type() == Rpc.Type.START_ELECTION) {
             return Optional.empty();
+        }
+        if (progress != null && replay.isOutdated(progress.getIndex())) {
+            return Optional.of(rpc.from() + " must not lead: it lacks committed entries");
         }
         // Reject a candidate that is not a member, because Ratis would tell it to shut down although it may be waiting
         // to be added. In a file group, this also applies to candidates with log entries, because a re-added server

@@ -106,6 +106,8 @@ final class FakeRaft {
         long start;
 
         private boolean hasReachedLeader;
+        /** The commit index of the first leader. {@code FirstReplay} rejects each candidate with a shorter log. */
+        private long target = -1;
 
         /**
          * Such a log does not elect its own server. Ratis ensures that until a restart, and {@code FirstReplay} always
@@ -239,6 +241,7 @@ final class FakeRaft {
                                     ? other.term > log.last.term
                                     : other.index >= log.last.index));
             return isUpToDate
+                    && (other == null || other.index >= log.target)
                     && accepts(candidate)
                     && (candidate == this || leader == null)
                     && !(abstains && log.last == null)
@@ -309,6 +312,9 @@ final class FakeRaft {
             leader = sender;
             heardMillis = time.millis();
             log.term = sender.log.term;
+            if (log.last == null && sender.log.committed != null) {
+                log.target = sender.log.committed.index;
+            }
             long next = log.last != null && newest.contains(log.last) ? log.last.index + 1 : 0;
             if (next < sender.log.start) {
                 log.start = sender.log.start;

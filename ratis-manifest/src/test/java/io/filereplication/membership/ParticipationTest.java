@@ -184,7 +184,7 @@ final class ParticipationTest {
      */
     private boolean accepts(Rpc.Type type) {
         CompletableFuture<Optional<String>> rejection =
-                node.rejection(new LogIdentity.Sender(), new Rpc(type, OTHER, null));
+                node.rejection(new LogIdentity.Sender(), new Rpc(type, OTHER, null, null));
         assertThat(rejection).isDone();
         return rejection.join().isEmpty();
     }

@@ -148,16 +148,7 @@ class ReturningFounderTest {
         put(successor.group(), "late");
 
         long lastIndex = firstJointIndex(successor.server(), id) - 1;
-        dropEntriesAfter(id, lastIndex);
-        // With setJoining, the node would learn that its id was used before, and stop.
-        founder = startNode(first);
-        MemberChange change = successor.group().changeMembers();
-        var addition = new FutureTask<>(() -> change.add(first.peer(), TIMEOUT));
-        new Thread(addition).start();
-        awaitEntry(founder.server(), id, lastIndex);
-        addition.cancel(true);
-        founder.close();
-        successor.close();
+        replayUpTo(lastIndex, successor);
         try (CapturedLog log = new CapturedLog()) {
             founder = startNode(first);
 
@@ -177,6 +168,45 @@ class ReturningFounderTest {
         put(successor.group(), "last");
         successor.group().changeMembers().add(first.peer(), TIMEOUT);
         awaitFile(founder.files(), "late");
+    }
+
+    /** The longer of the two outdated logs would win the election. */
+    @ParameterizedTest
+    @ValueSource(ints = {-1, 1})
+    void aReplayingNodeFormsNoQuorumWithAVoterThatHasMissedItsRemoval(int lead) throws Exception {
+        EmbeddedMember third = EmbeddedMember.of("n3", directory);
+        FileReplicationNode leader = startNode(second, second.peer());
+        put(leader.group(), "first");
+        FileReplicationNode returning = startNode(first);
+        FileReplicationNode outdated = startNode(third);
+        MemberChange change = leader.group().changeMembers();
+        change.add(first.peer(), TIMEOUT);
+        change.add(third.peer(), TIMEOUT);
+        put(outdated.group(), "early");
+        put(outdated.group(), "seen");
+        var outdatedLog = outdated.server().getDivision(id).getRaftLog();
+        outdated.close();
+        long lastIndex = outdatedLog.getFlushIndex() + lead;
+        put(leader.group(), "missed");
+        put(leader.group(), "late");
+        change.remove(third.peer().getId(), TIMEOUT);
+        change.remove(first.peer().getId(), TIMEOUT);
+        returning.close();
+        Trees.delete(first.raft());
+        Trees.delete(first.data().resolve("files"));
+        replayUpTo(lastIndex, leader);
+        CodeInjectionForTesting.remove(APPEND_ENTRIES);
+
+        outdated = startNode(third);
+        returning = startNode(first);
+
+        assertNoElection(returning.server(), id, lastIndex);
+        assertThat(outdated.server().getDivision(id).getInfo().isLeader()).isFalse();
+
+        leader = startNode(second, second.peer());
+        put(leader.group(), "last");
+        leader.group().changeMembers().add(first.peer(), TIMEOUT);
+        awaitFile(returning.files(), "late");
     }
 
     @Test
@@ -201,6 +231,20 @@ class ReturningFounderTest {
         Files.writeString(current.resolve("raft-meta"), "term=9\nvotedFor=n1\n");
 
         put(startNode(first, first.peer()).group(), "late");
+    }
+
+    /** Begins to add the first node, and closes both nodes once it has that entry. */
+    private void replayUpTo(long lastIndex, FileReplicationNode leader) throws IOException {
+        dropEntriesAfter(id, lastIndex);
+        // With setJoining, the node would learn that its id was used before, and stop.
+        FileReplicationNode returning = startNode(first);
+        MemberChange change = leader.group().changeMembers();
+        var addition = new FutureTask<>(() -> change.add(first.peer(), TIMEOUT));
+        new Thread(addition).start();
+        awaitEntry(returning.server(), id, lastIndex);
+        addition.cancel(true);
+        returning.close();
+        leader.close();
     }
 
     private static void assertNoElection(RaftServer server, RaftGroupId group, long lastIndex) throws IOException {
