@@ -21,6 +21,7 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.raftlog.RaftLog;
+import org.apache.ratis.util.LifeCycle;
 
 /**
  * The configurations of an application's group, as this server's log has them.
@@ -112,7 +113,9 @@ public record ApplicationLog(
 
     /** A server that joins again replays the configurations of its earlier membership, which look current. */
     private static boolean isCaughtUp(RaftServer.Division division, RaftConfiguration newest) {
+        // Ratis keeps a server without peers in the state STARTING until its leader stops bootstrapping it.
         return division.getInfo().isAlive()
+                && division.getInfo().getLifeCycleState() != LifeCycle.State.STARTING
                 && Replica.isCurrent(division, newest)
                 && division.getCommitInfos().stream()
                         .allMatch(member ->
@@ -179,16 +182,21 @@ public record ApplicationLog(
 
     /** The removals of voters after the configuration at {@code index}. */
     Set<Trail.Removal> removalsSince(long index) {
+        int beginning = changes().getOrDefault(0L, Trail.Removal.ANY_BEGINNING);
         Set<Trail.Removal> removals = new HashSet<>();
         for (int i = configurations.size() - 1; i > 0 && configurations.get(i).index() > index; i--) {
             Configuration each = configurations.get(i);
             for (RaftPeer voter : configurations.get(i - 1).voters()) {
                 if (!each.voters().contains(voter)) {
-                    removals.add(new Trail.Removal(voter.getId(), each.index(), each.fingerprint()));
+                    removals.add(new Trail.Removal(voter.getId(), each.index(), each.fingerprint(), beginning));
                 }
             }
         }
         return removals;
+    }
+
+    boolean hasHadVoters(List<RaftPeer> voters) {
+        return configurations.stream().anyMatch(each -> Trail.ids(each.voters()).equals(Trail.ids(voters)));
     }
 
     boolean mentions(RaftPeerId server) {
@@ -313,14 +321,15 @@ public record ApplicationLog(
 
     /**
      * Returns true if the only membership of {@code self} ends with the voters that it knew before it had this log, or
-     * if it is a founder that has missed its removal. A founder's own first log would have begun with peers.
+     * if it is a founder that has missed its removal. A log that has begun with the founders as peers may be that of a
+     * new group, so more than its first entry must match.
      */
     boolean replaysRemovalOf(RaftPeerId self, Trail known) {
         boolean hasMissedRemoval = isNew
                 && Trail.ids(firstVoters()).contains(self)
                 && known.hasLastVoter(self)
                 && match(known.changes()) == Match.SAME;
-        return initial.voters().isEmpty()
+        return (!beginsWithInitial() || confirmsMoreOf(known.changes(), Trail.EMPTY.changes()))
                 && match(known.changes()) != Match.DIFFERENT
                 && !hasAddedAgain(self)
                 && configurations.stream()
@@ -337,7 +346,13 @@ public record ApplicationLog(
      * files of a continuing group again, whereas nobody would notice the files of an earlier one.
      */
     boolean showsAdditionOf(RaftPeerId self) {
-        boolean mayBeEarlier = isNew && !isCaughtUp && initial.voters().isEmpty() && hasAlwaysHad(self);
-        return Trail.ids(initial.voters()).contains(self) || (!mayBeEarlier && mentions(self));
+        boolean mayBeEarlier = isNew && !isCaughtUp && !beginsWithInitial() && hasAlwaysHad(self);
+        return (beginsWithInitial() && Trail.ids(initial.voters()).contains(self)) || (!mayBeEarlier && mentions(self));
+    }
+
+    /** Returns false if this server has joined, with or without peers. */
+    private boolean beginsWithInitial() {
+        return !initial.voters().isEmpty()
+                && (configurations.isEmpty() || Trail.ids(firstVoters()).equals(Trail.ids(initial.voters())));
     }
 }

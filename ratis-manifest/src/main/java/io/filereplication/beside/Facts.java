@@ -71,6 +71,12 @@ record Facts(
         return log == null ? List.of() : log.firstVoters();
     }
 
+    /** The log of the application's group, if the files follow it, and no snapshot hides a former member. */
+    Optional<ApplicationLog> wholeLog() {
+        boolean follows = kind == LocalGroup.Kind.MANAGED && followsMembers;
+        return Optional.ofNullable(follows && !firstVoters().isEmpty() ? local.log() : null);
+    }
+
     /** Returns true if the other server's group with this id is known to be a different one. */
     boolean isForeign(Referral reply) {
         return reply.isOfAnotherGroup(record.history());

@@ -127,7 +127,9 @@ final class Fellows {
             return false;
         }
         boolean wasMember = rememberEarlierMembership(server, record);
-        if (wasMember && anyRecord(each -> hasReturnedWithout(server, claimed, each))) {
+        if (wasMember
+                && anyRecord(each ->
+                        each.trail().hasMissedEndOf(claimed, server) || hasReturnedWithout(server, claimed, each))) {
             return true;
         }
         long snapshot = present.changes().firstKey();
@@ -157,23 +159,26 @@ final class Fellows {
 
     /** Returns true if the group knows a removal of {@code server} that ends none of the memberships in its record. */
     private boolean rememberEarlierMembership(RaftPeerId server, GroupRecord record) {
-        if (record.trail().hasLastVoter(server) && !members.contains(server)) {
-            return false; // It has missed the end of its last membership.
-        }
+        // One removal may be the end of its last membership, which it has missed.
+        int missed = record.trail().hasLastVoter(server) && !members.contains(server) ? 1 : 0;
         Set<Trail.Removal> known = new HashSet<>(record.trail().removalsOf(server));
         record.doubted().forEach(older -> known.addAll(older.trail().removalsOf(server)));
-        if (known.isEmpty()) {
+        if (known.isEmpty() && missed == 0) {
             return anyRecord(each -> each.trail().showsFormerMember(server));
         }
         known.add(Trail.Removal.hidden(server));
-        return anyRecord(each -> !known.containsAll(each.trail().removalsOf(server)));
+        return anyRecord(each -> each.trail().removalsOf(server).stream()
+                        .filter(removal -> !removal.isAmong(known))
+                        .count()
+                > missed);
     }
 
     private static boolean hasReturnedWithout(RaftPeerId server, Trail claimed, GroupRecord fellow) {
         GroupRecord.Origin origin = fellow.origin();
         return origin.returns()
                 && !origin.founders().contains(server)
-                && (claimed.endsWith(origin.founders()) || fellow.trail().hasRemovalAfter(claimed, server));
+                && (claimed.endsWith(origin.founders())
+                        || !fellow.trail().removalsAfter(claimed, server).isEmpty());
     }
 
     /** Returns true if a fellow was a member together with {@code server}, and knows of its removal. */

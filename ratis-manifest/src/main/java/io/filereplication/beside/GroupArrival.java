@@ -290,7 +290,7 @@ final class GroupArrival {
         if (!checked.reachedFrom(living, living).contains(self)) {
             return false;
         }
-        return record.history() == null
+        return (record.history() == null && stored != LocalGroup.Stored.LOG)
                 || checked.only(living).only(checked.leadingTo(holdersOfOwnHistory())).stream()
                         .anyMatch(Referral::runsApplication);
     }
@@ -438,6 +438,9 @@ final class GroupArrival {
     // Bootstrapping.
 
     private Step withoutHistory() {
+        if (groupReturn.needsUnnamedLog()) {
+            return new Step.Store(record.confirmed(null));
+        }
         boolean hasSeenFiles = record.ownsFiles() && stored == LocalGroup.Stored.MARKER;
         if (hasSeenFiles || fellows.stream().anyMatch(GroupArrival::hasUnnamedFiles)) {
             return stored == LocalGroup.Stored.LOG ? waitFor(UNTIL_NAMED) : join(GroupArrival::hasUnnamedFiles);
@@ -457,9 +460,31 @@ final class GroupArrival {
                 && bootstrapsOf(fellows.only(Trail.ids(otherVoters())).stream())
                         .noneMatch(initial -> initial.find(self) != null);
         if (isInvited && !isFounder() && stored == LocalGroup.Stored.NOTHING) {
-            return mayGetEarlierLog() && !fellows.silent().isEmpty() ? waitFor(UNTIL_NAMED) : awaitAddition();
+            boolean hasAllReplies = fellows.silent().isEmpty();
+            if (facts.wholeLog().map(this::mayMentionLeader).orElse(true)) {
+                return mayGetEarlierLog() && !hasAllReplies ? waitFor(UNTIL_NAMED) : awaitAddition();
+            }
+            if (!hasAllReplies && !facts.requests().contains(Facts.Request.BOOTSTRAP)) {
+                return waitFor(UNTIL_NAMED + ". If those are permanently lost, restart this server with"
+                        + " followMembers(false), and call changeMembers().add on the server that has the files"
+                        + CALL_ALLOW);
+            }
         }
         return obstacleAtVoters().map(GroupArrival::waitFor).orElseGet(this::bootstrap);
+    }
+
+    /**
+     * Returns false if {@link Summary#acceptsLog} may reject the inviting leader, so that an empty log would stay
+     * empty.
+     */
+    private boolean mayMentionLeader(ApplicationLog log) {
+        Survey all = Objects.requireNonNull(facts.survey());
+        Set<RaftPeer> unlikely = new HashSet<>(all.silent().keySet());
+        members.all().forEach(unlikely::remove);
+        unlikely.addAll(all.servers(reply -> !reply.servesFiles()));
+        return log.configurations().stream()
+                .flatMap(each -> each.servers().stream())
+                .anyMatch(server -> !server.getId().equals(self) && !unlikely.contains(server));
     }
 
     /** Returns true if one of these servers is silent, or has yet to find out if its log is that of the group. */

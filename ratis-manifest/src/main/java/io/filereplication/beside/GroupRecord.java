@@ -123,7 +123,7 @@ public record GroupRecord(
     /** Returns true if this server has seen its group begin, and has not taken that for a return. */
     boolean hasBegunAnew() {
         return !origin.founders().isEmpty()
-                && trail.changes().containsKey(0L)
+                && trail.mayBeginWith(origin.founders())
                 && !origin.returns()
                 && !origin.hadReturned();
     }
@@ -233,9 +233,11 @@ public record GroupRecord(
         }
         if (own != null
                 && own.phase() == Replica.Phase.SETTLED
-                && Replica.hasReached(files, Replica.Phase.SETTLED)
+                && files != null
+                && files.phase() == Replica.Phase.SETTLED
                 && !next.replays(self, local.log())) {
-            next = next.with(next.trail.since(own.index()))
+            next = next.with(next.trail.since(
+                            own.index(), Trail.ids(files.members().notIn(own.members()))))
                     .with(next.origin.withoutReturn())
                     .doubting(List.of())
                     .updated(self, local.log(), false);

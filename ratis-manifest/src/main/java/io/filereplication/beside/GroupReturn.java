@@ -51,7 +51,10 @@ final class GroupReturn {
         }
         List<RaftPeer> silent = List.copyOf(founders.silent().keySet());
         return 2 * (objecting + silent.size()) >= first.founders().size()
-                ? Optional.of(waitFor(silent, "start the servers that are down"))
+                ? Optional.of(
+                        waitFor(
+                                silent,
+                                "start the servers that are down. If one is permanently lost, start an empty server with its id and address"))
                 : Optional.empty();
     }
 
@@ -129,6 +132,7 @@ final class GroupReturn {
         }
         return log == null
                 ? record.trail().sharesRemovalOf(server, other)
+                        || record.trail().sharesRemovalOf(self, other)
                 : !log.hasAlwaysHad(server) || log.confirmsMoreOf(other.changes(), Trail.EMPTY.changes());
     }
 
@@ -161,6 +165,23 @@ final class GroupReturn {
                 && origin.returns()
                 && hasLog
                 && !fellows.only(origin.founders()).silent().isEmpty();
+    }
+
+    /**
+     * Returns true if the other founders have outvoted this server, and their file group may need its log for the first
+     * election. No history shows that yet. But a file group whose voters the new log has never had is older than it.
+     */
+    boolean needsUnnamedLog() {
+        ApplicationLog log = facts.local().log();
+        if (log == null || !hasLog || record.history() != null || !log.hasAlwaysHad(self)) {
+            return false;
+        }
+        return fellows.only(Trail.ids(log.firstVoters())).stream()
+                .filter(reply -> reply.runsApplication() && reply.record().ownsFiles())
+                .filter(reply -> reply.record().origin().hasReturnedTo(Trail.ids(log.firstVoters())))
+                .flatMap(reply -> Stream.ofNullable(reply.files()))
+                .anyMatch(files -> files.hasVoter(self)
+                        && !log.hasHadVoters(files.members().voters()));
     }
 
     /** Returns the founders if one of them waits for the vote of this server, which has joined late or has left. */

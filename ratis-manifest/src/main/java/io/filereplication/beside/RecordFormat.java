@@ -234,8 +234,13 @@ public final class RecordFormat {
             if (parts.length < 3) {
                 throw new IllegalArgumentException("A removal needs an index, a fingerprint and a server");
             }
-            removals.add(new Trail.Removal(
-                    RaftPeerId.valueOf(parts[2]), Long.parseLong(parts[0]), Integer.parseInt(parts[1])));
+            for (String beginning : stored.getProperty(REMOVAL + key, "").split(",", -1)) {
+                removals.add(new Trail.Removal(
+                        RaftPeerId.valueOf(parts[2]),
+                        Long.parseLong(parts[0]),
+                        Integer.parseInt(parts[1]),
+                        beginning.isEmpty() ? Trail.Removal.ANY_BEGINNING : Integer.parseInt(beginning)));
+            }
         }
         return removals;
     }
@@ -305,7 +310,10 @@ public final class RecordFormat {
             }
         }
         for (Trail.Removal removal : trail.removals()) {
-            stored.setProperty(REMOVAL + removal.index() + "." + removal.fingerprint() + "." + removal.server(), "");
+            stored.merge(
+                    REMOVAL + removal.index() + "." + removal.fingerprint() + "." + removal.server(),
+                    Integer.toString(removal.beginning()),
+                    (others, one) -> others + "," + one);
         }
         return stored;
     }

@@ -98,9 +98,9 @@ public record Referral(
         return source == Source.RECORD && !record.origin().isUnchecked();
     }
 
-    /** Returns true if the server rests with the log of an aborted addition, and checks its record only on a recall. */
+    /** Returns true if the server rests with an unchecked record, which it checks only on a recall. */
     boolean awaitsCheck() {
-        return record.state() == GroupRecord.State.UNUSED && record.origin().isUndecided();
+        return record.state() == GroupRecord.State.UNUSED && record.origin().isUnchecked();
     }
 
     /** The history of the last group that the server has had with this id; null if it is unknown. */

@@ -44,11 +44,30 @@ record Trail(
         }
     }
 
-    /** Identifies the configuration of the application's group that has begun to remove a voter. */
-    record Removal(RaftPeerId server, long index, int fingerprint) {
+    /**
+     * Identifies the configuration of the application's group that has begun to remove a voter.
+     *
+     * @param beginning the fingerprint of that log's first configuration, because another log can have the same change
+     *     at the same index
+     */
+    record Removal(RaftPeerId server, long index, int fingerprint, int beginning) {
+        /** A snapshot covers the first configuration, or an older build has stored the removal. */
+        static final int ANY_BEGINNING = 0;
+
         /** A snapshot covers that configuration. */
         static Removal hidden(RaftPeerId server) {
-            return new Removal(server, -1, 0);
+            return new Removal(server, -1, 0, ANY_BEGINNING);
+        }
+
+        boolean isAmong(Collection<Removal> others) {
+            return others.stream().anyMatch(this::mayBe);
+        }
+
+        private boolean mayBe(Removal other) {
+            return server.equals(other.server)
+                    && index == other.index
+                    && fingerprint == other.fingerprint
+                    && (beginning == other.beginning || beginning == ANY_BEGINNING || other.beginning == ANY_BEGINNING);
         }
     }
 
@@ -133,7 +152,7 @@ record Trail(
                         addresses,
                         former,
                         lastVoters,
-                        changes.isEmpty() ? newer.changes : changes,
+                        changes.isEmpty() || newer.changes.containsKey(0L) ? newer.changes : changes,
                         witnesses,
                         removals)
                 .with(newer.servers())
@@ -142,7 +161,7 @@ record Trail(
 
     private Trail withEvidence(Set<Set<RaftPeerId>> moreWitnesses, Set<Removal> moreRemovals) {
         Set<Removal> all = new HashSet<>(removals);
-        all.addAll(moreRemovals);
+        moreRemovals.stream().filter(removal -> !removal.isAmong(removals)).forEach(all::add);
         return new Trail(index, addresses, former, lastVoters, changes, witnesses.with(moreWitnesses), all);
     }
 
@@ -180,20 +199,31 @@ record Trail(
     }
 
     boolean sharesRemovalOf(RaftPeerId server, Trail other) {
-        return !Collections.disjoint(removalsOf(server), other.removals);
+        return removalsOf(server).stream().anyMatch(removal -> removal.isAmong(other.removals));
     }
 
-    /** Returns true if this trail has a later change that removes only {@code server} from the {@code older} voters. */
-    boolean hasRemovalAfter(Trail older, RaftPeerId server) {
+    /** The later changes in this trail that remove only {@code server} from the {@code older} voters. */
+    List<Removal> removalsAfter(Trail older, RaftPeerId server) {
         if (older.lastVoters == null) {
-            return false;
+            return List.of();
         }
         Set<RaftPeerId> remaining = new HashSet<>(older.lastVoters);
         remaining.remove(server);
         int fingerprint = ApplicationLog.Configuration.fingerprintOf(remaining, older.lastVoters);
         return removalsOf(server).stream()
-                .anyMatch(removal ->
-                        removal.fingerprint() == fingerprint && older.changes.ceilingKey(removal.index()) == null);
+                .filter(removal ->
+                        removal.fingerprint() == fingerprint && older.changes.ceilingKey(removal.index()) == null)
+                .toList();
+    }
+
+    /**
+     * Returns true if one of the {@link #removalsAfter} is from a log with the same beginning. A log without changes
+     * does not count, because a new group can list the same founders, and remove one that it has never reached.
+     */
+    boolean hasMissedEndOf(Trail older, RaftPeerId server) {
+        return older.changes.size() > 1
+                && removalsAfter(older, server).stream()
+                        .anyMatch(removal -> Objects.equals(removal.beginning(), older.changes.get(0L)));
     }
 
     boolean hasLastVoter(RaftPeerId server) {
@@ -214,9 +244,17 @@ record Trail(
         return new Trail(index, addresses, former, Set.of(), changes, witnesses, removals);
     }
 
-    /** Forgets the servers, because only those since the configuration at {@code from} still matter. */
-    Trail since(long from) {
-        return new Trail(from, Map.of(), Set.of(), Set.of(), changes, Witnesses.NONE, Set.of());
+    /**
+     * Forgets the servers, because only those since the configuration at {@code from} still matter.
+     *
+     * @param needed the servers that are still only in the file group, whose removals may still have to confirm their
+     *     records
+     */
+    Trail since(long from, Set<RaftPeerId> needed) {
+        Set<Removal> kept = removals.stream()
+                .filter(removal -> needed.contains(removal.server()))
+                .collect(Collectors.toSet());
+        return new Trail(from, Map.of(), Set.of(), Set.of(), changes, Witnesses.NONE, kept);
     }
 
     /** The stored index means nothing in a new log of the application's group. */
@@ -245,6 +283,14 @@ record Trail(
         Map<RaftPeerId, Address> fewer = new LinkedHashMap<>(addresses);
         fewer.keySet().removeAll(former);
         return new Trail(index, fewer, Set.of(), lastVoters, changes, witnesses, removals);
+    }
+
+    /** Returns false if the first change is unknown, or if the group has only later got exactly these members. */
+    boolean mayBeginWith(Set<RaftPeerId> voters) {
+        // The fingerprint of a group that begins with listeners includes those.
+        int fingerprint = ApplicationLog.Configuration.fingerprintOf(voters, voters);
+        Integer first = changes.get(0L);
+        return first != null && (first == fingerprint || !changes.containsValue(fingerprint));
     }
 
     /** Returns true if a group that begins with these voters is the deleted group on its last members. */

@@ -1,5 +1,6 @@
 package io.filereplication.beside;
 
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatCode;
 
 import java.util.ArrayList;
@@ -150,6 +151,96 @@ class ArrivalAfterOutageTest {
         assertRecoversFrom(steps);
     }
 
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "create1 put cut stall1 join2 join3 leaveWhileDown1 abortJoinWithPeers1",
+                "create3 put cut joinSlowlyWithPeers1 leave1 return joinSlowlyWithPeers1 return"
+                        + " joinSlowlyWithPeers4 leave3 abortJoinWithPeers3",
+                "create4 put cut upgrade snapshot joinWithPeers1 snapshot return leave4 snapshot"
+                        + " joinWithPeers3 abortJoinWithPeers4 healWithout1",
+                "create432 put leaveWhileDown2 cut upgrade return leave3 joinWithPeers1 abortJoinWithPeers3"
+                        + " restart healWithout2",
+                "create2 put joinSlowlyWithPeers1 leave1 cut abortJoinWithPeers3 joinSlowlyWithPeers3"
+                        + " joinSlowlyWithPeers1 snapshot leaveWhileDown2 abortJoinWithPeers2 leave3"
+                        + " joinSlowlyWithPeers4",
+                "create32 put leave2 joinWithPeers2 cut upgrade return leave2 abortJoinWithPeers2",
+                "create214 put cut leave4 return leave2 joinSlowlyWithPeers4 leave4 abortJoinWithPeers2"
+                        + " joinSlowlyWithPeers3",
+                "create4 put abortJoinWithPeers2 joinSlowlyWithPeers2 cut snapshot return"
+                        + " joinSlowlyWithPeers3 leaveWhileDown2 leave3 snapshot abortJoinWithPeers2"
+            })
+    void anAbortedAdditionWithPeersIsNoNewGroup(String steps) {
+        assertRecoversFrom(steps);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "create214 put leaveWhileDown1 joinSlowlyWithPeers1 delete deleteFiles create2 put cut"
+                        + " snapshot snapshot joinSlowlyWithPeers4 leave2 return joinSlowlyWithPeers2 leave2"
+                        + " healWithout2",
+                "create312 put leave3 delete upgrade deleteFiles12 create1 put cut join3 leave1 return"
+                        + " join1 snapshot leave1 restart healWithout1",
+                "create3 put join2 leave3 delete upgrade deleteFiles2 create4 put cut join3 snapshot leave4"
+                        + " restart return join4 leave4 restart join1 leave1 healWithout3"
+            })
+    void theSameRemovalInALogWithOtherFoundersIsAnotherOne(String steps) {
+        assertRecoversFrom(steps);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "create1 put join4 cut leave1 return join2 join1 leaveWhileDown4 return join4 join3"
+                        + " leaveWhileDown4",
+                "create42 put delete upgrade deleteFiles12 create3 put cut join2 restart join4 return"
+                        + " leaveWhileDown3 restart snapshot join3 restart join1",
+                "create13 put leave1 cut restart joinWithPeers4 delete deleteFiles create2 put cut"
+                        + " joinWithPeers3 joinWithPeers1 leaveWhileDown2 leave3 snapshot joinWithPeers2 return",
+                "create13 put cut joinWithPeers2 joinWithPeers4 leaveWhileDown3 snapshot joinWithPeers3"
+                        + " leave4 leaveWhileDown1 return joinWithPeers1 return healWithout3"
+            })
+    void aReturnDoesNotHideARemovalThatTheServerHasMissed(String steps) {
+        assertRecoversFrom(steps);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "create43 put join2 join1 delete deleteFiles create2 put cut snapshot join3 return join4"
+                        + " leave2 leave3 join3 leave3 snapshot restart",
+                "create43 put leave3 cut snapshot restart joinSlowlyWithPeers3 leave4 joinSlowlyWithPeers1"
+                        + " snapshot return leave3 joinSlowlyWithPeers2 return healWithout1"
+            })
+    void aFounderThatHasLeftBeforeTheVoteStillChecksItsReturn(String steps) {
+        assertRecoversFrom(steps);
+    }
+
+    @Test
+    void anEmptyServerEndsTheWaitForTheVoteOfALostFounder() {
+        OutageScript script = new OutageScript();
+        script.run("create1 put cut stall2 join2 return join3 leave2 return stop2 heal");
+        assertThat(script.reasonToWait(script.n1)).contains("n2", "start an empty server with its id and address");
+
+        script.run("startEmpty2");
+
+        script.assertRecovers();
+    }
+
+    @Test
+    void theStatusNamesTheWayToFilesThatOnlyALostServerHasKnown() {
+        OutageScript script = new OutageScript();
+        script.run("create1 put cut join2 leave1 return join3 leave2 stop2 heal");
+
+        script.n3.owner.onInvited(FakeCluster.ID);
+
+        script.await(() -> script.reasonToWait(script.n3).contains("followMembers(false)"));
+        assertThat(script.n3.filesLog).isNull();
+        script.n2.start();
+        script.assertRecovers();
+    }
+
     @Test
     void aLogThatHasCaughtUpIsNoReplayAfterARestart() {
         assertRecoversFrom("create4 put joinWithPeers2 cut leave4 delete deleteFiles create4 put cut return"
@@ -246,7 +337,9 @@ class ArrivalAfterOutageTest {
             candidates.removeIf(server -> members.equals(List.of(server)));
             FakeServer server = oneOf(candidates);
             String leave = members.size() > 2 && random.nextBoolean() ? "leaveWhileDown" : "leave";
-            take(members.contains(server) ? leave : join, List.of(server));
+            String abort = join.equals("join") ? "abortJoin" : "abortJoinWithPeers";
+            String arrive = random.nextInt(5) == 0 ? abort : join;
+            take(members.contains(server) ? leave : arrive, List.of(server));
         }
 
         private void take(String verb, List<FakeServer> objects) {

@@ -39,7 +39,7 @@ final class FakeServer {
     @Nullable
     Group opened;
 
-    /** True if the open parts reject puts. */
+    /** True if the program cannot get the open parts, and if they reject puts. */
     boolean isAbandoned;
 
     /** True if the server opens any log, and sends no record, as release 0.7.0 does. */
@@ -85,6 +85,16 @@ final class FakeServer {
         } else if (stored.state() == GroupRecord.State.SERVING) {
             owner.recall(new Group(false), List.of());
         }
+    }
+
+    /** Starts with a new disk. */
+    void startEmpty() {
+        applicationLog = null;
+        filesLog = null;
+        hasSeenEstablished = false;
+        root = null;
+        stored = GroupRecord.NONE;
+        start();
     }
 
     private Step nextStep(Facts facts) {

@@ -15,6 +15,7 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Runs seeds of {@link GroupSimulation}, and shows that they find the violation of each rule without its guard. */
@@ -84,6 +85,17 @@ class GroupSimulationTest {
     @Test
     void aFormerMemberDoesNotReplaceFilesThatAreReturning() {
         run(10_509, 1);
+    }
+
+    @ParameterizedTest(name = "{1}")
+    @CsvSource({
+        "1105251, an outvoted founder has a vote that the first election needs",
+        "1403026, only a removal can confirm the record of a former member",
+        "1705024, a founder that the group has not reached has an earlier log",
+        "1710416, the leader of an earlier group sends an invitation"
+    })
+    void aFileGroupWithoutAHistoryGetsOne(long seed, String situation) {
+        assertThat(violationIn(seed, NextStep::of, true)).as(situation).isEmpty();
     }
 
     private static void run(long first, int count) {

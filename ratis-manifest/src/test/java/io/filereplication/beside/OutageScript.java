@@ -37,7 +37,8 @@ final class OutageScript extends ScriptedCluster {
             case "join" -> join(servers.get(0), false);
             case "joinWithPeers" -> join(servers.get(0), true);
             case "joinSlowlyWithPeers" -> joinSlowly(servers.get(0));
-            case "abortJoin" -> abortJoin(servers.get(0));
+            case "abortJoin" -> abortJoin(servers.get(0), false);
+            case "abortJoinWithPeers" -> abortJoin(servers.get(0), true);
             case "leave" -> leave(servers.get(0));
             case "leaveWhileDown" -> leaveWhileDown(servers.get(0));
             case "leaveButKeepGroup" -> removeMember(servers.get(0));
@@ -46,6 +47,8 @@ final class OutageScript extends ScriptedCluster {
             case "delete" -> deleteGroup();
             case "deleteFiles" -> servers.forEach(this::deleteFiles);
             case "restart" -> restartAll();
+            case "stop" -> servers.forEach(FakeServer::stop);
+            case "startEmpty" -> servers.forEach(FakeServer::startEmpty);
             case "upgrade" -> upgradeAll();
             case "cut" -> cluster.servers.forEach(server -> server.isCutOff = true);
             case "stall" -> stalled.add(servers.get(0).peer.getId());
@@ -63,6 +66,14 @@ final class OutageScript extends ScriptedCluster {
             voter.owner.allowBootstrap(FakeCluster.ID); // The group has moved before it had files.
         }
         assertServesGroup(voter);
+    }
+
+    String reasonToWait(FakeServer server) {
+        return server.owner
+                .summary(FakeCluster.ID)
+                .waitProblem()
+                .map(Object::toString)
+                .orElse("");
     }
 
     FakeServer[] members() {
@@ -91,8 +102,8 @@ final class OutageScript extends ScriptedCluster {
         configure(members());
     }
 
-    private void abortJoin(FakeServer server) {
-        add(server, voters());
+    private void abortJoin(FakeServer server, boolean getsPeers) {
+        add(server, getsPeers ? voters(members()).with(server.peer) : voters());
         replayLogTo(server);
         remove(server);
     }
