@@ -149,6 +149,17 @@ public final class GroupOwner implements AutoCloseable {
         return group == null ? Summary.NONE : group.summary();
     }
 
+    /**
+     * Returns true until the application removes the group that it has {@code added}, or adds it again. Reads only
+     * memory.
+     */
+    public boolean hasApplication(LocalGroup added) {
+        OwnedGroup group = groups.get(added.id());
+        return group != null
+                && group.summary().hasApplication()
+                && group.group().equals(added);
+    }
+
     /** The result fails with an {@link IllegalStateException} if this owner is closed first. */
     private <T> CompletableFuture<T> send(LocalGroup target, Function<OwnedGroup, CompletableFuture<T>> event) {
         CompletableFuture<T> result = new CompletableFuture<>();

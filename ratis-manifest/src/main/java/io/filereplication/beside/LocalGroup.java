@@ -112,7 +112,10 @@ public interface LocalGroup {
      */
     void open(boolean usesLog) throws IOException;
 
-    /** The open parts accept no more changes, and serve no peer. Does not wait for Ratis. */
+    /**
+     * The open parts accept no more changes, serve no peer, and are hidden from the application. Does not wait for
+     * Ratis.
+     */
     void abandonParts();
 
     /** Adds the file group to the server. Waits for the thread of Ratis that also calls the application's registry. */

@@ -55,10 +55,7 @@ public final class Summary {
         boolean hasSurvey = facts.survey() != null;
         hasApplication = own != null;
         history = facts.record().ownsFiles() ? facts.record().history() : null;
-        boolean follows = facts.kind() == LocalGroup.Kind.MANAGED && facts.followsMembers();
-        wholeLog = follows && history == null && !facts.firstVoters().isEmpty()
-                ? facts.local().log()
-                : null;
+        wholeLog = history == null ? facts.wholeLog().orElse(null) : null;
         index = own == null ? Long.MAX_VALUE : own.index();
         difference = files == null ? new Following.Difference(NOBODY, NOBODY) : Following.difference(facts);
         wayOut = wayOut(facts, obstacle);
@@ -139,7 +136,7 @@ public final class Summary {
     }
 
     /** Returns false from about a second after the application has removed its group. */
-    public boolean hasApplication() {
+    boolean hasApplication() {
         return hasApplication;
     }
 

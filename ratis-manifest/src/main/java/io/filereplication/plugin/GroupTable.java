@@ -93,6 +93,8 @@ final class GroupTable implements Referrals.Receiver {
     private final Set<RaftGroupId> withManifestInside = ConcurrentHashMap.newKeySet();
     /** The application's groups whose files are being closed and opened again. */
     private final Set<RaftGroupId> reopening = new HashSet<>();
+    /** The arguments of {@link #abandon}, until the files are closed. */
+    private final Map<RaftGroupId, Thread> abandoned = new HashMap<>();
 
     /** The application's groups without files, by the ids that their file groups would have. */
     private final Map<RaftGroupId, RaftGroupId> declined = new ConcurrentHashMap<>();
@@ -164,6 +166,20 @@ final class GroupTable implements Referrals.Receiver {
                 reopening.remove(ofApplication);
                 notifyAll();
             }
+        }
+    }
+
+    /**
+     * Ends the use of files that may be those of an earlier group, but cannot be closed while Ratis starts them.
+     * {@link #require} waits for the next ones, except on the thread of Ratis, which must finish that start.
+     */
+    void abandon(RaftGroupId ofApplication, Thread ofRatis) {
+        GroupParts parts = find(GroupBeside.idOf(ofApplication));
+        if (parts != null) {
+            synchronized (this) {
+                abandoned.put(ofApplication, ofRatis);
+            }
+            parts.lifecycle.abandon();
         }
     }
 
@@ -317,7 +333,7 @@ final class GroupTable implements Referrals.Receiver {
     synchronized ReplicatedGroup require(RaftGroupId id) {
         Deadline deadline = new Deadline(scheduler, STEP_TIMEOUT);
         try {
-            while (lookUp(id) == null && reopening.contains(id) && !deadline.isOver()) {
+            while (lookUp(id) == null && (reopening.contains(id) || abandoned.containsKey(id)) && !deadline.isOver()) {
                 TimeUnit.NANOSECONDS.timedWait(this, deadline.left().toNanos());
             }
         } catch (InterruptedException e) {
@@ -334,6 +350,9 @@ final class GroupTable implements Referrals.Receiver {
     }
 
     private synchronized @Nullable ReplicatedGroup lookUp(RaftGroupId id) {
+        if (abandoned.containsKey(id) && !Thread.currentThread().equals(abandoned.get(id))) {
+            return null;
+        }
         return open.get(withFilesBeside.contains(id) ? GroupBeside.idOf(id) : id);
     }
 
@@ -448,6 +467,8 @@ final class GroupTable implements Referrals.Receiver {
         remove(id);
         synchronized (this) {
             withFilesBeside.remove(ofApplication);
+            abandoned.remove(ofApplication);
+            notifyAll();
         }
     }
 
@@ -560,6 +581,8 @@ final class GroupTable implements Referrals.Receiver {
         List<RaftGroupId> ids;
         synchronized (this) {
             closed = true;
+            abandoned.clear();
+            notifyAll();
             open.forEach((id, group) -> outliving.put(id, group.parts().participation()));
             outliving.values().forEach(Participation::stopPolling);
             ids = List.copyOf(open.keySet());

@@ -60,6 +60,9 @@ final class HostedGroup implements LocalGroup {
     private final Kind kind;
     private final boolean isNew;
     private final boolean hadMembers;
+    /** Ratis adds and starts all groups of a running server on one thread. */
+    private final Thread addingThread = Thread.currentThread();
+
     private final FileGroupDirectories directories;
     /** Null for {@link Kind#FIXED}. */
     private final @Nullable GroupHomes homes;
@@ -308,7 +311,7 @@ final class HostedGroup implements LocalGroup {
             } else if (kind == Kind.FIXED || given.events() == FileEvents.NONE) {
                 table.openBeside(this, given);
             } else {
-                BooleanSupplier isWanted = () -> table.owner.summary(id).hasApplication();
+                BooleanSupplier isWanted = () -> table.owner.hasApplication(this);
                 table.openBeside(this, given.withEvents(new EventsWhile(isWanted, given.events())));
             }
         } catch (StorageException e) {
@@ -332,7 +335,7 @@ final class HostedGroup implements LocalGroup {
 
     @Override
     public void abandonParts() {
-        Optional.ofNullable(table.find(directories.id())).ifPresent(parts -> parts.lifecycle.abandon());
+        table.abandon(id, addingThread);
     }
 
     private GroupBeside beside() throws IOException {

@@ -13,6 +13,7 @@ import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.NodeId;
+import io.filereplication.beside.ApplicationLog;
 import io.filereplication.disk.Trees;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.RaftDirectory;
@@ -26,6 +27,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
@@ -41,6 +43,8 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -111,6 +115,58 @@ class DepartureTest {
         host.add(id, host);
         host.awaitFile(id, "kept");
         assertThat(host.server.files(id).get(FilePath.of("rejected"))).isNull();
+    }
+
+    @Test
+    void aGroupThatIsAddedWhileEarlierFilesStartDoesNotShowThem() throws Exception {
+        Host host = new Host();
+        RaftPeer absent = EmbeddedMember.of("absent", directory).peer();
+        RaftGroupId slow = RaftGroupId.randomId();
+        CompletableFuture<StateMachine> ofSlow = new CompletableFuture<>();
+        host.builder.setStateMachineRegistry(group -> group.equals(slow) ? ofSlow.join() : new BaseStateMachine());
+        host.start().add(id, host);
+        host.put(id, "earlier");
+        HostedGroup hosted = host.server.group(id).parts().beside().orElseThrow().hosted;
+        host.remove(id);
+        host.awaitSetAside();
+
+        ReplicatedGroup earlier;
+        CompletableFuture<?> addition;
+        try {
+            var unused = host.addAsync(RaftGroup.valueOf(slow));
+            hosted.owner().recall(hosted, List.of(absent));
+            await().atMost(TIMEOUT)
+                    .untilAsserted(
+                            () -> assertThat(host.server.server().getGroupIds()).contains(GroupBeside.idOf(id)));
+            earlier = host.server.group(id);
+            addition = host.addAsync(RaftGroup.valueOf(id, host.member.peer(), absent));
+        } finally {
+            ofSlow.complete(new BaseStateMachine());
+        }
+
+        assertThat(addition).succeedsWithin(TIMEOUT);
+        assertThat(host.server.group(id)).isNotSameAs(earlier);
+        assertThat(host.server.files(id).get(FilePath.of("earlier"))).isNull();
+    }
+
+    /** Like a snapshot, these entries come without the commit indexes of the members. */
+    @Test
+    void aServerThatReplaysItsEarlierMembershipHasNotCaughtUp() throws Exception {
+        Host leader = new Host().start();
+        Host returning = new Host().start();
+        leader.add(id, leader);
+        returning.add(id);
+        await().atMost(TIMEOUT).until(() -> leader.setsVoters(leader, returning));
+        long asMember = leader.division().getRaftConf().getLogEntryIndex();
+        await().atMost(TIMEOUT).until(() -> leader.setsVoters(leader) || returning.setsVoters(leader));
+        returning.remove(id);
+        returning.add(id);
+
+        leader.sendLog(returning, asMember);
+
+        assertThat(ApplicationLog.of(returning.division(), true, false, peer -> peer)
+                        .isCaughtUp())
+                .isFalse();
     }
 
     @Test
@@ -634,6 +690,12 @@ class DepartureTest {
         void add(RaftGroupId group, Host... voters) throws IOException {
             manage(GroupManagementRequest.newAdd(
                     ClientId.randomId(), member.peer().getId(), 1, RaftGroup.valueOf(group, peers(voters)), true));
+        }
+
+        CompletableFuture<?> addAsync(RaftGroup group) throws IOException {
+            return server.asRaftServer()
+                    .groupManagementAsync(GroupManagementRequest.newAdd(
+                            ClientId.randomId(), member.peer().getId(), 1, group, true));
         }
 
         void remove(RaftGroupId group) throws IOException {
