@@ -61,10 +61,18 @@ final class FirstReplay {
         return replaying != null;
     }
 
-    /** Call this before Ratis gets the request of a leader. A later leader counts, because it may follow a recovery. */
-    void onLeader(long term, long commitIndex) {
-        if (isActive() && commitIndex >= 0 && term != target.term()) {
-            target = new Target(term, commitIndex);
+    /**
+     * Call this before Ratis gets the request of a leader, which may be a deposed one.
+     *
+     * @param hasHistory false if this log can still get the shorter one of a recovered member
+     */
+    synchronized void onLeader(long term, long commitIndex, boolean hasHistory) {
+        RaftServer.Division division = replaying;
+        if (division != null
+                && commitIndex >= 0
+                && term > target.term()
+                && term >= division.getInfo().getCurrentTerm()) {
+            target = new Target(term, hasHistory ? Math.max(commitIndex, target.index()) : commitIndex);
         }
     }
 
@@ -99,7 +107,9 @@ final class FirstReplay {
             return false;
         }
         long index = target.index();
-        if (index != storedIndex && division.getInfo().isAlive()) {
+        if (index != storedIndex
+                && isOutdated(log.flushedIndex())
+                && division.getInfo().isAlive()) {
             DurableFiles.LOCAL.replace(
                     marker(division),
                     ".tmp",

@@ -407,7 +407,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
         TermIndex progress = rpc.progress();
         if (rpc.type() == Rpc.Type.REPLICATION) {
             if (progress != null) {
-                replay.onLeader(progress.getTerm(), progress.getIndex());
+                replay.onLeader(
+                        progress.getTerm(), progress.getIndex(), host.manifest().history() != null);
             }
             replay.pause();
             return now.is(Kind.WAITING)
