@@ -5,6 +5,7 @@ import io.filereplication.membership.GroupMembers;
 import io.filereplication.workaround.ConfigurationHistory;
 import io.filereplication.workaround.InitialPeers;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -15,6 +16,7 @@ import java.util.TreeMap;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
@@ -113,11 +115,14 @@ public record ApplicationLog(
 
     /** A server that joins again replays the configurations of its earlier membership, which look current. */
     private static boolean isCaughtUp(RaftServer.Division division, RaftConfiguration newest) {
-        // Ratis keeps a server without peers in the state STARTING until its leader stops bootstrapping it.
-        return division.getInfo().isAlive()
-                && division.getInfo().getLifeCycleState() != LifeCycle.State.STARTING
-                && Replica.isCurrent(division, newest)
-                && division.getCommitInfos().stream()
+        if (!division.getInfo().isAlive() || !Replica.isCurrent(division, newest)) {
+            return false;
+        }
+        Collection<CommitInfoProto> commits = division.getCommitInfos();
+        // A snapshot brings no commit indexes. The state alone proves nothing, because a listener can stay in it.
+        boolean mayBeBehind = commits.size() <= 1 && division.getInfo().getLifeCycleState() == LifeCycle.State.STARTING;
+        return !mayBeBehind
+                && commits.stream()
                         .allMatch(member ->
                                 member.getCommitIndex() < division.getRaftLog().getNextIndex());
     }

@@ -694,7 +694,7 @@ final class GroupArrival {
         Map<Long, Integer> changes = other.trail().changes();
         return !other.origin().hasJoined()
                 && !founders.isEmpty()
-                && (changes.isEmpty() || changes.containsKey(0L))
+                && (changes.isEmpty() || other.trail().mayBeginWith(founders))
                 && (facts.firstVoters().isEmpty() || founders.equals(Trail.ids(facts.firstVoters())));
     }
 

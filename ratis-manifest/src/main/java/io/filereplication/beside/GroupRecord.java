@@ -139,7 +139,9 @@ public record GroupRecord(
 
     /** Returns true if this server had a log of that history when it founded a new group. */
     boolean disowns(RaftPeerId self, UUID other) {
-        boolean hasFounded = origin.founders().contains(self) && hasBegunAnew();
+        Vote first = origin.firstVote();
+        boolean hasFounded = (origin.founders().contains(self) && hasBegunAnew())
+                || (first.founders().contains(self) && !first.returns());
         return other.equals(history) && !isConfirmed && doubted.isEmpty() && hasFounded;
     }
 

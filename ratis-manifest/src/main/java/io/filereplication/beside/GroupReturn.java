@@ -51,10 +51,11 @@ final class GroupReturn {
         }
         List<RaftPeer> silent = List.copyOf(founders.silent().keySet());
         return 2 * (objecting + silent.size()) >= first.founders().size()
-                ? Optional.of(
-                        waitFor(
-                                silent,
-                                "start the servers that are down. If one is permanently lost, start an empty server with its id and address"))
+                        && !facts.requests().contains(Facts.Request.BOOTSTRAP)
+                ? Optional.of(waitFor(
+                        silent,
+                        "start the servers that are down. If they are permanently lost,"
+                                + " call allowBootstrap() on this server, which then uses the files that it has"))
                 : Optional.empty();
     }
 

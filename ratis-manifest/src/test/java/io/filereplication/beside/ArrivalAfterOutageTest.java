@@ -44,6 +44,7 @@ class ArrivalAfterOutageTest {
     @ParameterizedTest
     @ValueSource(
             strings = {
+                "create2 put cut joinSlowlyWithPeers4 leave2 joinSlowlyWithPeers3 snapshot restart",
                 "create1 put joinWithPeers4 leave4 cut restart return joinWithPeers4 leave1 joinWithPeers1",
                 "create12 put leave2 heal deleteFiles2 cut stall2 join2 leave1 upgrade joinSlowlyWithPeers1",
                 "create123 put leave2 leave3 heal cut join2 join3 leaveWhileDown1 joinSlowlyWithPeers1",
@@ -218,12 +219,12 @@ class ArrivalAfterOutageTest {
     }
 
     @Test
-    void anEmptyServerEndsTheWaitForTheVoteOfALostFounder() {
+    void allowBootstrapEndsTheWaitForTheVoteOfALostFounder() {
         OutageScript script = new OutageScript();
         script.run("create1 put cut stall2 join2 return join3 leave2 return stop2 heal");
-        assertThat(script.reasonToWait(script.n1)).contains("n2", "start an empty server with its id and address");
+        assertThat(script.reasonToWait(script.n1)).contains("n2", "allowBootstrap()");
 
-        script.run("startEmpty2");
+        script.n1.owner.allowBootstrap(FakeCluster.ID);
 
         script.assertRecovers();
     }

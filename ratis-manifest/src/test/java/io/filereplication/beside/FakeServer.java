@@ -87,16 +87,6 @@ final class FakeServer {
         }
     }
 
-    /** Starts with a new disk. */
-    void startEmpty() {
-        applicationLog = null;
-        filesLog = null;
-        hasSeenEstablished = false;
-        root = null;
-        stored = GroupRecord.NONE;
-        start();
-    }
-
     private Step nextStep(Facts facts) {
         GroupRecord record = facts.record();
         if (isEarlierRelease && filesLog != null && !record.ownsFiles()) {

@@ -92,9 +92,10 @@ class GroupSimulationTest {
         "1105251, an outvoted founder has a vote that the first election needs",
         "1403026, only a removal can confirm the record of a former member",
         "1705024, a founder that the group has not reached has an earlier log",
-        "1710416, the leader of an earlier group sends an invitation"
+        "1710416, the leader of an earlier group sends an invitation",
+        "1821914, the group returns before it adds a founder that it has not reached"
     })
-    void aFileGroupWithoutAHistoryGetsOne(long seed, String situation) {
+    void aGroupThatChangesBeforeItsFirstPutGetsItsOwnHistory(long seed, String situation) {
         assertThat(violationIn(seed, NextStep::of, true)).as(situation).isEmpty();
     }
 

@@ -48,7 +48,6 @@ final class OutageScript extends ScriptedCluster {
             case "deleteFiles" -> servers.forEach(this::deleteFiles);
             case "restart" -> restartAll();
             case "stop" -> servers.forEach(FakeServer::stop);
-            case "startEmpty" -> servers.forEach(FakeServer::startEmpty);
             case "upgrade" -> upgradeAll();
             case "cut" -> cluster.servers.forEach(server -> server.isCutOff = true);
             case "stall" -> stalled.add(servers.get(0).peer.getId());

@@ -170,6 +170,24 @@ class DepartureTest {
     }
 
     @Test
+    void aListenerThatJoinsWithoutPeersCatchesUp() throws Exception {
+        Host leader = new Host().start();
+        Host listener = new Host().start();
+        leader.add(id, leader);
+        listener.add(id);
+        await().atMost(TIMEOUT).until(() -> leader.division().getInfo().isLeaderReady());
+        RaftServer raft = leader.server.asRaftServer();
+
+        var request =
+                new SetConfigurationRequest(ClientId.randomId(), raft.getId(), id, 1, peers(leader), peers(listener));
+        assertThat(raft.setConfiguration(request).isSuccess()).isTrue();
+
+        await().atMost(TIMEOUT)
+                .until(() -> ApplicationLog.of(listener.division(), true, false, peer -> peer)
+                        .isCaughtUp());
+    }
+
+    @Test
     void aStorageRootThatContainsTheSecretIsNotDeleted() throws Exception {
         Host host = new Host();
         Path root = Files.createDirectory(directory.resolve("root"));
