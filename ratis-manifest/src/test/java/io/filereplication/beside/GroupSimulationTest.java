@@ -100,11 +100,11 @@ class GroupSimulationTest {
     }
 
     private static void run(long first, int count) {
-        for (long seed = first; seed < first + count; seed++) {
-            assertThat(violationIn(seed, NextStep::of, true))
-                    .as("the violation in seed %d", seed)
-                    .isEmpty();
-        }
+        LongStream.range(first, first + count)
+                .parallel()
+                .forEach(seed -> assertThat(violationIn(seed, NextStep::of, true))
+                        .as("the violation in seed %d", seed)
+                        .isEmpty());
     }
 
     @ParameterizedTest
