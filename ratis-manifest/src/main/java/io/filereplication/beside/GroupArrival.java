@@ -694,8 +694,10 @@ final class GroupArrival {
         Map<Long, Integer> changes = other.trail().changes();
         return !other.origin().hasJoined()
                 && !founders.isEmpty()
-                && (changes.isEmpty() || other.trail().mayBeginWith(founders))
-                && (facts.firstVoters().isEmpty() || founders.equals(Trail.ids(facts.firstVoters())));
+                && (changes.isEmpty() || changes.containsKey(0L))
+                && (facts.firstVoters().isEmpty()
+                        ? changes.isEmpty() || other.trail().mayBeginWith(founders)
+                        : founders.equals(Trail.ids(facts.firstVoters())));
     }
 
     private List<RaftPeer> otherVoters() {

@@ -49,14 +49,23 @@ final class GroupReturn {
         if (2 * objecting >= first.founders().size()) {
             return Optional.of(new Step.Store(record.withoutClaims().ofEarlierGroup(self)));
         }
-        List<RaftPeer> silent = List.copyOf(founders.silent().keySet());
+        List<RaftPeer> silent = founders.silent().keySet().stream()
+                .filter(server -> !isWaived(server))
+                .toList();
         return 2 * (objecting + silent.size()) >= first.founders().size()
-                        && !facts.requests().contains(Facts.Request.BOOTSTRAP)
                 ? Optional.of(waitFor(
                         silent,
                         "start the servers that are down. If they are permanently lost,"
                                 + " call allowBootstrap() on this server, which then uses the files that it has"))
                 : Optional.empty();
+    }
+
+    /** Returns true if the application has ended the wait for this founder of the first return. */
+    private boolean isWaived(RaftPeer silent) {
+        Vote first = record.origin().firstVote();
+        return facts.requests().contains(Facts.Request.BOOTSTRAP)
+                && first.returns()
+                && first.founders().contains(silent.getId());
     }
 
     /** A founder that has left before the second return still has its record from the time of the vote. */
@@ -70,7 +79,14 @@ final class GroupReturn {
     /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */
     private Step countVotes(Set<RaftPeerId> founders) {
         int agreeing = founders.contains(self) ? 1 : 0;
-        List<RaftPeer> undecided = new ArrayList<>(fellows.silent().keySet());
+        List<RaftPeer> undecided = new ArrayList<>();
+        for (RaftPeer silent : fellows.only(founders).silent().keySet()) {
+            if (isWaived(silent)) {
+                agreeing++;
+            } else {
+                undecided.add(silent);
+            }
+        }
         for (Map.Entry<RaftPeer, Referral> each : fellows.replies().entrySet()) {
             Referral reply = each.getValue();
             if (backsAnotherLog(reply)) {

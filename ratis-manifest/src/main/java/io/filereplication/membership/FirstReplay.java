@@ -29,7 +29,9 @@ final class FirstReplay {
     /** The index in the file. */
     private volatile long storedIndex = RaftLog.INVALID_LOG_INDEX;
 
-    /** The commit index in the first request of the leader of {@code term}. Each true leader has that entry. */
+    /**
+     * An index that was committed at the first request of the leader of {@code term}. Each true leader has that entry.
+     */
     private record Target(long term, long index) {}
 
     /** Call this before Ratis opens the log. Blocks. */
@@ -64,7 +66,7 @@ final class FirstReplay {
     /**
      * Call this before Ratis gets the request of a leader, which may be a deposed one.
      *
-     * @param hasHistory false if this log can still get the shorter one of a recovered member
+     * @param hasHistory false if this log can still get another history, in which the earlier target means nothing
      */
     synchronized void onLeader(long term, long commitIndex, boolean hasHistory) {
         RaftServer.Division division = replaying;

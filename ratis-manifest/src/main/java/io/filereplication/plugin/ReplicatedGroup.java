@@ -363,8 +363,9 @@ public final class ReplicatedGroup {
      * if at least half of the voters in its {@code RaftGroup} have left. You need this call only if all voters are such
      * servers, and the former members cannot confirm that they have no files.
      *
-     * <p>The status also names this call if the files of a group that was added again wait for a lost server. This
-     * server then uses the files that it has, without that server's confirmation.
+     * <p>The call has a second use, which the status names: a group was removed and added twice, and its files wait for
+     * a lost server to confirm that they return. This server then uses its files, although they may be an earlier
+     * group's.
      *
      * @throws IllegalStateException unless the files are beside a group of the application
      */

@@ -218,10 +218,11 @@ class ArrivalAfterOutageTest {
         assertRecoversFrom(steps);
     }
 
-    @Test
-    void allowBootstrapEndsTheWaitForTheVoteOfALostFounder() {
+    @ParameterizedTest
+    @ValueSource(strings = {"return join3 leave2 return", "return return join3 leave2"})
+    void allowBootstrapEndsTheWaitForTheVoteOfALostFounder(String steps) {
         OutageScript script = new OutageScript();
-        script.run("create1 put cut stall2 join2 return join3 leave2 return stop2 heal");
+        script.run("create1 put cut stall2 join2 " + steps + " stop2 heal");
         assertThat(script.reasonToWait(script.n1)).contains("n2", "allowBootstrap()");
 
         script.n1.owner.allowBootstrap(FakeCluster.ID);
