@@ -327,6 +327,8 @@ class CommandLineTest {
         put("v/missing", "missing");
         Files.writeString(home.resolve("files/v/damaged"), "changed", StandardOpenOption.TRUNCATE_EXISTING);
         Files.writeString(home.resolve("files/v/cut"), "cut", StandardOpenOption.TRUNCATE_EXISTING);
+        // A new file may still have a second hard link in kept/, from which the node would repair it.
+        Files.writeString(home.resolve("files/v/missing"), "", StandardOpenOption.TRUNCATE_EXISTING);
         Files.delete(home.resolve("files/v/missing"));
         Files.writeString(home.resolve("files/v/stranger"), "nobody registered me");
 
