@@ -44,6 +44,7 @@ sealed interface LogState {
      * The input of a transition.
      *
      * @param isCurrent true once this process has applied everything that was committed before it started
+     * @param isReplaying true during the {@link FirstReplay}, which a restart does not end
      * @param response null unless a member has just described its log
      * @param mismatch see {@link LogIdentity#mismatch}
      */
@@ -51,6 +52,7 @@ sealed interface LogState {
             LocalLog log,
             long nanos,
             boolean isCurrent,
+            boolean isReplaying,
             @Nullable Response response,
             Optional<String> mismatch) {}
 
@@ -99,10 +101,11 @@ sealed interface LogState {
 
         /**
          * Opens the log in an application's own server, without a bootstrap check. If the application started the node
-         * with an empty log, the node keeps its id even if a member proves that it had entries before.
+         * with an empty log, the node keeps its id even if a member proves that it had entries before. That also holds
+         * after a restart, until the log has caught up.
          */
         private LogState openForApplication(Facts facts, Standing initialStanding) {
-            boolean wasEmpty = facts.log().isEmpty();
+            boolean wasEmpty = facts.log().isEmpty() || facts.isReplaying();
             return new Open(
                     facts.log(),
                     start(facts, Duration.ofNanos(Long.MAX_VALUE), member -> wasEmpty),
@@ -112,10 +115,12 @@ sealed interface LogState {
 
         private LogState openForNode(Enrollment settings, Facts facts, Standing initialStanding) {
             // A listener never counts towards a quorum, so it may keep its id after it has lost log entries.
+            // Neither does a node that receives its first log while a leader adds it.
+            boolean mayLackVote = settings.isListener() || facts.isReplaying();
             Start start = start(
                     facts,
                     settings.timeout(),
-                    member -> settings.isListedAsListener() || (settings.isListener() && !member.hasVoter(self)));
+                    member -> settings.isListedAsListener() || (mayLackVote && !member.hasVoter(self)));
             if (facts.log().isEmpty() && !settings.isListedAsListener()) {
                 Bootstrap bootstrap = new Bootstrap(
                         self, settings.listed(), settings.joins(), settings.isListener(), start.formerHistory());

@@ -217,7 +217,12 @@ public final class Participation implements ManifestListener, AutoCloseable {
         synchronized (this) {
             before = state.standing();
             state = state.next(new LogState.Facts(
-                    log, host.time().nanoTime(), host.isCurrent().getAsBoolean(), response, peers.mismatch()));
+                    log,
+                    host.time().nanoTime(),
+                    host.isCurrent().getAsBoolean(),
+                    replay.isActive(),
+                    response,
+                    peers.mismatch()));
             after = state.standing();
         }
         if (after.is(Kind.VOTING) && !after.equals(before) && !before.reason().isEmpty()) {

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
+import io.filereplication.Problem.Code;
 import io.filereplication.disk.Trees;
 import io.filereplication.testing.CapturedLog;
 import java.io.IOException;
@@ -102,6 +103,61 @@ class ReturningFounderTest {
         successor.deleteFiles(id, TIMEOUT);
         put(founder.group(id), "last");
         awaitFile(founder.files(id), "late");
+    }
+
+    @Test
+    void aServerThatRestartsBeforeItHasReplayedItsEarlierWritesKeepsItsId() throws Exception {
+        RaftGroupId files = GroupBeside.idOf(id);
+        FileReplicationServer leader = startServer(second);
+        FileReplicationServer returning = startServer(first);
+        add(leader, second.peer());
+        put(leader.group(id), "early");
+        long lastIndex = leader.server().getDivision(files).getRaftLog().getLastCommittedIndex();
+        put(leader.group(id), "missed");
+        add(returning);
+        setVoters(List.of(leader), first, second);
+        put(returning.group(id), "own");
+        setVoters(List.of(leader, returning), second);
+        remove(returning);
+        returning.deleteFiles(id, TIMEOUT);
+
+        dropEntriesAfter(files, lastIndex);
+        add(returning);
+        setVoters(List.of(leader), first, second);
+        awaitEntry(returning.server(), files, lastIndex);
+        returning.close();
+        returning = startServer(first);
+
+        assertAbstains(returning.group(id));
+        CodeInjectionForTesting.remove(APPEND_ENTRIES);
+        put(returning.group(id), "last");
+        awaitFile(returning.files(id), "own");
+    }
+
+    /** A replay may or may not be slow enough for the node to learn of those writes, so they must not stop it. */
+    @Test
+    void aRemovedNodeThatHasNotReplayedItsEarlierWritesCanStillBeAdded() throws Exception {
+        FileReplicationNode leader = startNode(second, second.peer());
+        put(leader.group(), "early");
+        long lastIndex = leader.server().getDivision(id).getRaftLog().getLastCommittedIndex();
+        put(leader.group(), "missed");
+        FileReplicationNode returning = startNode(first);
+        leader.group().changeMembers().add(first.peer(), TIMEOUT);
+        put(returning.group(), "own");
+        leader.group().changeMembers().remove(first.peer().getId(), TIMEOUT);
+        returning.close();
+        Trees.delete(first.raft());
+        Trees.delete(first.data().resolve("files"));
+
+        replayUpTo(lastIndex, leader);
+        leader = startNode(second, second.peer());
+        returning = startNode(first);
+
+        assertAbstains(returning.group());
+        CodeInjectionForTesting.remove(APPEND_ENTRIES);
+        leader.group().changeMembers().add(first.peer(), TIMEOUT);
+        put(returning.group(), "last");
+        awaitFile(returning.files(), "own");
     }
 
     @Test
@@ -245,6 +301,14 @@ class ReturningFounderTest {
         addition.cancel(true);
         returning.close();
         leader.close();
+    }
+
+    private static void assertAbstains(ReplicatedGroup group) {
+        await().atMost(TIMEOUT)
+                .untilAsserted(() -> assertThat(
+                                group.parts().participation().standing().problem())
+                        .isNotNull()
+                        .satisfies(problem -> assertThat(problem.code()).isEqualTo(Code.LOG_ROLLED_BACK)));
     }
 
     private static void assertNoElection(RaftServer server, RaftGroupId group, long lastIndex) throws IOException {
