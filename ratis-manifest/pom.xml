@@ -241,7 +241,7 @@
                    Less inlining makes the compiler cheaper. -->
               <argLine>@{coverage.argLine} ${test.memory} -XX:MaxInlineLevel=6 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000</argLine>
               <forkCount>1</forkCount>
-              <!-- GroupSimulationTest uses only one processor, so it should not run last. -->
+              <!-- The planted bugs of GroupSimulationTest use only one processor, so it should not run last. -->
               <runOrder>alphabetical</runOrder>
               <includes>
                 <include>${simulation.tests}</include>

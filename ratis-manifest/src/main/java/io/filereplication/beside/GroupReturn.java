@@ -55,17 +55,23 @@ final class GroupReturn {
         return 2 * (objecting + silent.size()) >= first.founders().size()
                 ? Optional.of(waitFor(
                         silent,
-                        "start the servers that are down. If they are permanently lost,"
-                                + " call allowBootstrap() on this server, which then uses the files that it has"))
+                        "start the servers that are down. If they are permanently lost, remove them from that group,"
+                                + " and call allowBootstrap() on this server, which then uses the files that it has"))
                 : Optional.empty();
     }
 
-    /** Returns true if the application has ended the wait for this founder of the first return. */
+    /**
+     * Returns true if the application has ended the wait for this founder of the first return. A program may allow a
+     * bootstrap before any reply arrives, so the founder must have been removed, and all members must have replied.
+     */
     private boolean isWaived(RaftPeer silent) {
         Vote first = record.origin().firstVote();
+        Set<RaftPeerId> members = Trail.ids(facts.livingMembers().all());
         return facts.requests().contains(Facts.Request.BOOTSTRAP)
                 && first.returns()
-                && first.founders().contains(silent.getId());
+                && first.founders().contains(silent.getId())
+                && !members.isEmpty()
+                && Objects.requireNonNull(facts.survey()).only(members).silent().isEmpty();
     }
 
     /** A founder that has left before the second return still has its record from the time of the vote. */

@@ -356,16 +356,16 @@ public final class ReplicatedGroup {
 
     /**
      * Lets this process bootstrap the file group, although its server first started without peers. Call this on one
-     * voter, and only if the application's group has never had files: otherwise a second, empty group begins. Has no
-     * effect if this server knows of a file group. Never blocks.
+     * voter, and only if the application's group has never had files: otherwise a second, empty group begins. A server
+     * that knows of a file group begins none. Never blocks.
      *
      * <p>Such a server never bootstraps by itself, because former members may have the files. Neither does a new server
      * if at least half of the voters in its {@code RaftGroup} have left. You need this call only if all voters are such
      * servers, and the former members cannot confirm that they have no files.
      *
-     * <p>The call has a second use, which the status names: a group was removed and added twice, and its files wait for
-     * a lost server to confirm that they return. This server then uses its files, although they may be an earlier
-     * group's.
+     * <p>In one case, the status asks for this call although the group has had files: it was removed and added twice,
+     * and its files wait for a lost server to confirm that they return. Once that server is no longer a member and all
+     * members reply, this server uses its own files, although they may be an earlier group's.
      *
      * @throws IllegalStateException unless the files are beside a group of the application
      */

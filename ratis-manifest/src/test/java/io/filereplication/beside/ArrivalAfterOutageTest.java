@@ -3,6 +3,7 @@ package io.filereplication.beside;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatCode;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -226,6 +227,18 @@ class ArrivalAfterOutageTest {
         assertThat(script.reasonToWait(script.n1)).contains("n2", "allowBootstrap()");
 
         script.n1.owner.allowBootstrap(FakeCluster.ID);
+
+        script.assertRecovers();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"create123 return", "create123 return leave1", "create123 return leave2", "create123"})
+    void allowBootstrapDoesNotReplaceTheVotesOfMembers(String steps) {
+        OutageScript script = new OutageScript();
+        script.run("create123 put delete deleteFiles23 cut " + steps);
+
+        script.n1.owner.allowBootstrap(FakeCluster.ID);
+        script.cluster.time.pass(Duration.ofSeconds(30));
 
         script.assertRecovers();
     }
