@@ -54,7 +54,11 @@ sealed interface LogState {
             boolean isCurrent,
             boolean isReplaying,
             @Nullable Response response,
-            Optional<String> mismatch) {}
+            Optional<String> mismatch) {
+        boolean isNewLog() {
+            return log.isEmpty() || isReplaying;
+        }
+    }
 
     record Response(NodeId member, MemberLog log) {}
 
@@ -63,6 +67,7 @@ sealed interface LogState {
      *
      * @param index the last index in the log or in the {@link LogWitness}, whichever is higher
      * @param formerHistory the history that the {@link LogWitness} has recorded, or null
+     * @param isNewLog true if the log was empty, or has not caught up since it was
      * @param timeout the time that the members have to respond to a bootstrap
      * @param keepsId returns true if the node may keep its id even though the given member's response proves that it
      *     lost log entries
@@ -72,6 +77,7 @@ sealed interface LogState {
             long nanos,
             long index,
             @Nullable UUID formerHistory,
+            boolean isNewLog,
             Duration timeout,
             Predicate<MemberLog> keepsId) {
         boolean isTimedOut(long now) {
@@ -105,7 +111,7 @@ sealed interface LogState {
          * after a restart, until the log has caught up.
          */
         private LogState openForApplication(Facts facts, Standing initialStanding) {
-            boolean wasEmpty = facts.log().isEmpty() || facts.isReplaying();
+            boolean wasEmpty = facts.isNewLog();
             return new Open(
                     facts.log(),
                     start(facts, Duration.ofNanos(Long.MAX_VALUE), member -> wasEmpty),
@@ -115,12 +121,10 @@ sealed interface LogState {
 
         private LogState openForNode(Enrollment settings, Facts facts, Standing initialStanding) {
             // A listener never counts towards a quorum, so it may keep its id after it has lost log entries.
-            // Neither does a node that receives its first log while a leader adds it.
-            boolean mayLackVote = settings.isListener() || facts.isReplaying();
             Start start = start(
                     facts,
                     settings.timeout(),
-                    member -> settings.isListedAsListener() || (mayLackVote && !member.hasVoter(self)));
+                    member -> settings.isListedAsListener() || (settings.isListener() && !member.hasVoter(self)));
             if (facts.log().isEmpty() && !settings.isListedAsListener()) {
                 Bootstrap bootstrap = new Bootstrap(
                         self, settings.listed(), settings.joins(), settings.isListener(), start.formerHistory());
@@ -135,7 +139,7 @@ sealed interface LogState {
 
         private Start start(Facts facts, Duration timeout, Predicate<MemberLog> keepsId) {
             long index = Math.max(facts.log().lastEntry().getIndex(), witness.formerIndex());
-            return new Start(self, facts.nanos(), index, witness.formerHistory(), timeout, keepsId);
+            return new Start(self, facts.nanos(), index, witness.formerHistory(), facts.isNewLog(), timeout, keepsId);
         }
     }
 
@@ -192,7 +196,7 @@ sealed interface LogState {
             MemberLog member =
                     facts.response() == null ? null : facts.response().log();
             if (member != null && !log.isEmpty() && (history == null || member.fits(history.toString()))) {
-                if (!facts.isCurrent() && member.requesterIndex() > Math.max(start.index(), log.commitIndex())) {
+                if (!facts.isCurrent() && provesLoss(member)) {
                     return start.keepsId().test(member)
                             ? new Open(log, start, recovering(member), remover)
                             : lost(member);
@@ -207,6 +211,15 @@ sealed interface LogState {
                     history != null && start.formerHistory() != null && !history.equals(start.formerHistory());
             boolean hasRecovered = standing.is(Kind.RECOVERING) && (facts.isCurrent() || hasNewHistory);
             return new Open(log, start, hasRecovered ? Standing.VOTING : standing, remover);
+        }
+
+        /**
+         * No quorum relies on the earlier log of a node that was removed. That node must vote as soon as it is added
+         * again, which can be before it is current.
+         */
+        private boolean provesLoss(MemberLog member) {
+            boolean isBeingAdded = start.isNewLog() && !member.members().contains(start.self());
+            return !isBeingAdded && member.requesterIndex() > Math.max(start.index(), log.commitIndex());
         }
 
         private Standing recovering(MemberLog member) {

@@ -6,8 +6,8 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
-import io.filereplication.Problem.Code;
 import io.filereplication.disk.Trees;
+import io.filereplication.membership.Standing;
 import io.filereplication.testing.CapturedLog;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -128,10 +128,45 @@ class ReturningFounderTest {
         returning.close();
         returning = startServer(first);
 
-        assertAbstains(returning.group(id));
+        assertStandingUnderLeader(returning, Standing.Kind.VOTING);
         CodeInjectionForTesting.remove(APPEND_ENTRIES);
         put(returning.group(id), "last");
         awaitFile(returning.files(id), "own");
+    }
+
+    @Test
+    void aWipedVoterThatRestartsBeforeItHasReplayedItsEarlierWritesAbstainsUntilItHasCaughtUp() throws Exception {
+        RaftGroupId files = GroupBeside.idOf(id);
+        EmbeddedMember third = EmbeddedMember.of("n3", directory);
+        List<FileReplicationServer> others = List.of(startServer(second), startServer(third));
+        for (FileReplicationServer each : others) {
+            add(each, second.peer(), third.peer());
+        }
+        put(others.get(0).group(id), "early");
+        RaftServer.Division division = others.get(0).server().getDivision(files);
+        long lastIndex = division.getRaftLog().getLastCommittedIndex();
+        put(others.get(1).group(id), "missed");
+        FileReplicationServer wiped = startServer(first);
+        add(wiped);
+        setVoters(others, first, second, third);
+        put(wiped.group(id), "own");
+        await().atMost(TIMEOUT)
+                .until(() -> division.getRaftConf().getCurrentPeers().size() == 3);
+        wiped.close();
+        Trees.delete(first.raft().resolve(files.getUuid().toString()));
+        Trees.delete(first.data().resolve("groups"));
+        put(others.get(0).group(id), "late");
+
+        dropEntriesAfter(files, lastIndex);
+        wiped = startServer(first);
+        awaitEntry(wiped.server(), files, lastIndex);
+        wiped.close();
+        wiped = startServer(first);
+
+        assertStandingUnderLeader(wiped, Standing.Kind.RECOVERING);
+        CodeInjectionForTesting.remove(APPEND_ENTRIES);
+        put(wiped.group(id), "last");
+        awaitFile(wiped.files(id), "own");
     }
 
     /** A replay may or may not be slow enough for the node to learn of those writes, so they must not stop it. */
@@ -153,7 +188,6 @@ class ReturningFounderTest {
         leader = startNode(second, second.peer());
         returning = startNode(first);
 
-        assertAbstains(returning.group());
         CodeInjectionForTesting.remove(APPEND_ENTRIES);
         leader.group().changeMembers().add(first.peer(), TIMEOUT);
         put(returning.group(), "last");
@@ -303,12 +337,16 @@ class ReturningFounderTest {
         leader.close();
     }
 
-    private static void assertAbstains(ReplicatedGroup group) {
+    /** A server accepts a leader only after that leader has described the server's earlier writes. */
+    private void assertStandingUnderLeader(FileReplicationServer server, Standing.Kind expected) {
         await().atMost(TIMEOUT)
-                .untilAsserted(() -> assertThat(
-                                group.parts().participation().standing().problem())
-                        .isNotNull()
-                        .satisfies(problem -> assertThat(problem.code()).isEqualTo(Code.LOG_ROLLED_BACK)));
+                .ignoreExceptions()
+                .until(() -> server.server()
+                                .getDivision(GroupBeside.idOf(id))
+                                .getInfo()
+                                .getLeaderId()
+                        != null);
+        assertThat(server.group(id).parts().participation().standing().kind()).isEqualTo(expected);
     }
 
     private static void assertNoElection(RaftServer server, RaftGroupId group, long lastIndex) throws IOException {
