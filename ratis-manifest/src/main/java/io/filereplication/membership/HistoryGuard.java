@@ -232,7 +232,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
                         type(message),
                         from,
                         address(message, request.getRequestorId()),
-                        participation.isReplaying() ? progress(message) : null));
+                        progress(message, participation.isReplaying())));
     }
 
     private static Rpc.Type type(Object message) {
@@ -243,8 +243,8 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
     }
 
     /** The field {@code leaderCommit} is of no use, because Ratis limits it to the entries that it sends. */
-    private static @Nullable TermIndex progress(Object message) {
-        if (message instanceof AppendEntriesRequestProto entries) {
+    private static @Nullable TermIndex progress(Object message, boolean isReplaying) {
+        if (isReplaying && message instanceof AppendEntriesRequestProto entries) {
             long committed = entries.getCommitInfosList().stream()
                     .mapToLong(CommitInfoProto::getCommitIndex)
                     .max()

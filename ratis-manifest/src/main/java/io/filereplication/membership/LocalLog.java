@@ -9,6 +9,7 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Session;
 import io.filereplication.status.MemberLog;
 import io.filereplication.status.MemberLog.Commit;
+import io.filereplication.workaround.StartingVoterFix;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
@@ -231,6 +232,20 @@ final class LocalLog {
                 division.getRaftStorage().getMetadataFile().getMetadata();
         return !division.getId().equals(metadata.getVotedFor())
                 && (isAddingSecondVoter || (isOnlyVoter() && !hasFlushedCurrentTerm()));
+    }
+
+    /**
+     * Ends the state in which Ratis rejects all vote requests. A node that is not a member then closes its group unless
+     * a leader is elected, so it ignores a candidate for which it would not vote.
+     *
+     * @param candidate the last entry of a member whose configuration has this node as a voter
+     */
+    void prepareVoteFor(TermIndex candidate) {
+        if (StartingVoterFix.isStarting(division)
+                && !isEmpty()
+                && (members().contains(self) || candidate.compareTo(lastEntry()) >= 0)) {
+            StartingVoterFix.start(division);
+        }
     }
 
     /** Returns true if the disk has the newest configuration, and an entry or a snapshot of the current term. */

@@ -134,8 +134,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
      * The parts of a Raft RPC that determine if it is accepted.
      *
      * @param address the sender's, if the RPC contains it
-     * @param progress the last entry of a candidate, or the term and the commit index of a leader; null in other RPCs,
-     *     and after the {@link FirstReplay}
+     * @param progress the last entry of a candidate, or during the {@link FirstReplay} the term and the commit index of
+     *     a leader; otherwise null
      */
     record Rpc(
             Type type,
@@ -442,9 +442,14 @@ public final class Participation implements ManifestListener, AutoCloseable {
                 && !log.members().contains(rpc.from())) {
             return Optional.of(rpc.from() + " is not a member");
         }
-        return sender.abstains()
-                ? Optional.of(rpc.from() + " must not lead: it may have lost log entries, or cannot write or send them")
-                : Optional.empty();
+        if (sender.abstains()) {
+            return Optional.of(
+                    rpc.from() + " must not lead: it may have lost log entries, or cannot write or send them");
+        }
+        if (!isOfApplication && log != null && progress != null) {
+            log.prepareVoteFor(progress);
+        }
+        return Optional.empty();
     }
 
     /** Returns true if this node must neither grant nor receive votes. */

@@ -148,6 +148,13 @@ public final class PrivateAccess {
             "restart the server then",
             field("RaftServerImpl", "startComplete", AtomicBoolean.class));
 
+    static final PrivateAccess VOTER_START = new PrivateAccess(
+            "a group may never elect a leader if its servers restart during a change of members",
+            "recover the former leader then",
+            field("RaftServerImpl", "startComplete", AtomicBoolean.class),
+            method("RaftServerImpl", "setFirstElection", void.class, Object.class),
+            method("RaftServerImpl", "startAsPeer", void.class, RaftPeerRole.class));
+
     static final PrivateAccess SERVER_LIFE_CYCLE = new PrivateAccess(
             "a server that was closed without a successful start leaves threads behind",
             "end the process then",
@@ -200,6 +207,7 @@ public final class PrivateAccess {
             PURGE_GAP,
             NETTY_SNAPSHOT,
             GROUP_START,
+            VOTER_START,
             COMMIT_NOTICE,
             QUORUM_LIMITS,
             CLIENT_CHANNEL,
