@@ -120,7 +120,7 @@ final class FirstReplay {
         }
         // Ratis changes the role, the term and the configuration under this lock.
         synchronized (division) {
-            if (!division.getInfo().isAlive()) {
+            if (!division.getInfo().isAlive() || log.startingVoter.isPaused()) {
                 return false;
             }
             if (log.configurationIndex() < 0

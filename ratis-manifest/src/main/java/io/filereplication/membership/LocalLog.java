@@ -41,6 +41,7 @@ final class LocalLog {
 
     private final NodeId self;
     private final RaftServer.Division division;
+    final StartingVoterFix startingVoter;
     private final RaftLog log;
     private final Manifest manifest;
     /** Caches a positive result of {@link #hadApplicationData}, which may read the disk. */
@@ -49,6 +50,7 @@ final class LocalLog {
     private LocalLog(NodeId self, RaftServer.Division division, Manifest manifest) {
         this.self = self;
         this.division = division;
+        this.startingVoter = new StartingVoterFix(division);
         this.log = division.getRaftLog();
         this.manifest = manifest;
     }
@@ -235,16 +237,14 @@ final class LocalLog {
     }
 
     /**
-     * Ends the state in which Ratis rejects all vote requests. A node that is not a member then closes its group unless
-     * a leader is elected, so it ignores a candidate for which it would not vote.
+     * Lets a node vote that is being added or removed. One that is not a member ignores a candidate with an older log,
+     * which has only missed the removal.
      *
      * @param candidate the last entry of a member whose configuration has this node as a voter
      */
     void prepareVoteFor(TermIndex candidate) {
-        if (StartingVoterFix.isStarting(division)
-                && !isEmpty()
-                && (members().contains(self) || candidate.compareTo(lastEntry()) >= 0)) {
-            StartingVoterFix.start(division);
+        if (!isEmpty() && (members().contains(self) || candidate.compareTo(lastEntry()) >= 0)) {
+            startingVoter.beforeVote();
         }
     }
 

@@ -88,7 +88,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private final Runnable recordSoon;
     private final Runnable syncSoon;
     private final FirstReplay replay = new FirstReplay();
-    private final Runnable checkReplaySoon;
+    private final Runnable checkPausesSoon;
 
     /**
      * True once a member has reported the history of a manifest, which shows that the group's log does not belong to a
@@ -178,7 +178,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         this.peers = new LogIdentity(self, new OwnLog(), known, clients, host.time(), isOfApplication);
         this.recordSoon = coalescingTrigger(this::record, host.time());
         this.syncSoon = coalescingTrigger(witness::sync, host.time());
-        this.checkReplaySoon = coalescingTrigger(this::checkReplay, host.time());
+        this.checkPausesSoon = coalescingTrigger(this::checkPauses, host.time());
     }
 
     /**
@@ -480,10 +480,14 @@ public final class Participation implements ManifestListener, AutoCloseable {
         return replay.isActive();
     }
 
-    private void checkReplay() {
+    private void checkPauses() {
         LocalLog log = state.log();
+        if (log == null) {
+            return;
+        }
+        log.startingVoter.resumeIfVoter(replay.isActive());
         try {
-            if (log != null && replay.check(log, host.isEstablished().getAsBoolean())) {
+            if (replay.check(log, host.isEstablished().getAsBoolean())) {
                 host.log()
                         .failure(
                                 LOG,
@@ -568,8 +572,9 @@ public final class Participation implements ManifestListener, AutoCloseable {
     /** Records the log's position soon. Does no I/O, so the apply thread may call this. */
     void logChanged() {
         recordSoon.run();
-        if (replay.isActive()) {
-            checkReplaySoon.run();
+        LocalLog log = state.log();
+        if (replay.isActive() || (log != null && log.startingVoter.isPaused())) {
+            checkPausesSoon.run();
         }
     }
 

@@ -15,6 +15,7 @@ import io.filereplication.time.Scheduler;
 import io.filereplication.view.ViewFollowers;
 import io.filereplication.workaround.AcceptLogFix;
 import io.filereplication.workaround.ListenerFix;
+import io.filereplication.workaround.RemovedFollowerFix;
 import io.filereplication.workaround.RemovedLeaderFix;
 import java.time.Duration;
 import java.util.HashSet;
@@ -101,6 +102,7 @@ final class GroupMonitor {
             puller.followsLog(health.isFit());
             if (division != null) {
                 ListenerFix.apply(division, context.scheduler()::executeSoon);
+                RemovedFollowerFix.apply(division, context.scheduler()::executeSoon);
                 AcceptLogFix.apply(division);
             }
             if (puller.catchUpCompleted()) {

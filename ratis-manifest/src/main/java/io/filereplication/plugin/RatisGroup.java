@@ -307,6 +307,7 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public void set(GroupMembers present, GroupMembers next) throws IOException {
+        handOverIfLeaving(present, next);
         RaftClient raftClient = clientOfLeader(present);
         try {
             raftClient
@@ -334,6 +335,26 @@ final class RatisGroup implements MemberChange.Group {
             // A listener that lost its log is added again under its id. The leader notices the loss only at its next
             // entry.
             var unused = writer.awaitCurrent();
+        }
+    }
+
+    /**
+     * The leader of two voters should not remove itself. If it loses the lead while only its own log has the change,
+     * Ratis does not let it campaign, and it cannot vote for the shorter log.
+     */
+    private void handOverIfLeaving(GroupMembers present, GroupMembers next) {
+        NodeId leader = allMembers.here().leader();
+        List<NodeId> staying = present.votersAlsoIn(next);
+        if (leader == null || present.voters().size() != 2 || staying.size() != 1 || staying.contains(leader)) {
+            return;
+        }
+        try {
+            var unused = clientOfLeader(present)
+                    .admin()
+                    .transferLeadership(RaftIds.peerId(staying.get(0)), MEMBER_TIMEOUT.toMillis());
+        } catch (IOException e) {
+            // Ratis never hands over to a voter with a lower priority, so the change must go on.
+            LOG.debug("{}: {} keeps the lead during its removal", context.log(), leader, e);
         }
     }
 

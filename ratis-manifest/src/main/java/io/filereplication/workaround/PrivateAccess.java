@@ -16,6 +16,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.server.RaftConfiguration;
@@ -152,8 +153,15 @@ public final class PrivateAccess {
             "a group may never elect a leader if its servers restart during a change of members",
             "recover the former leader then",
             field("RaftServerImpl", "startComplete", AtomicBoolean.class),
-            method("RaftServerImpl", "setFirstElection", void.class, Object.class),
             method("RaftServerImpl", "startAsPeer", void.class, RaftPeerRole.class));
+
+    static final PrivateAccess REMOVED_FOLLOWER = new PrivateAccess(
+            "the files stay on a removed member if a leader was elected during its removal",
+            "restart the leader then",
+            field("RaftServerImpl", "role", Object.class),
+            method("RoleInfo", "getLeaderState", Optional.class),
+            method("LeaderStateImpl", "inStagingState", boolean.class),
+            method("LeaderStateImpl", "stopAndRemoveSenders", void.class, Predicate.class));
 
     static final PrivateAccess SERVER_LIFE_CYCLE = new PrivateAccess(
             "a server that was closed without a successful start leaves threads behind",
@@ -208,6 +216,7 @@ public final class PrivateAccess {
             NETTY_SNAPSHOT,
             GROUP_START,
             VOTER_START,
+            REMOVED_FOLLOWER,
             COMMIT_NOTICE,
             QUORUM_LIMITS,
             CLIENT_CHANNEL,

@@ -8,25 +8,61 @@ import org.apache.ratis.util.LifeCycle;
 /**
  * Lets a server vote that is being added or removed. Ratis 3.3.0 keeps such a server in the state {@code STARTING}
  * until a leader sends entries, and rejects vote requests in that state. An election that needs this vote never ends.
+ *
+ * <p>Ratis closes the group of a candidate that is not a voter, so such a server's own elections stay paused.
+ * Thread-safe.
  */
 public final class StartingVoterFix {
-    private StartingVoterFix() {}
+    private final RaftServer.Division division;
+    /** Changes under the lock of the group. */
+    private volatile boolean isPaused;
 
-    /** Never blocks. */
-    public static boolean isStarting(RaftServer.Division division) {
-        return division.getInfo().getLifeCycleState() == LifeCycle.State.STARTING;
+    public StartingVoterFix(RaftServer.Division division) {
+        this.division = division;
     }
 
-    /** Waits for the lock of the group, as a vote request does. */
-    public static void start(RaftServer.Division division) {
+    /** Call this before Ratis gets a vote request. May wait for the lock of the group, as that request does. */
+    public void beforeVote() {
+        if (!isStarting()) {
+            return;
+        }
         PrivateAccess.VOTER_START.use(division, ratis -> {
             synchronized (division) {
-                if (((AtomicBoolean) ratis.call(division, "startComplete")).get() && isStarting(division)) {
-                    // The timeout of a first election may be too short for the candidate to win.
-                    var unused = ratis.call(division, "setFirstElection", "a vote request");
-                    unused = ratis.call(division, "startAsPeer", RaftPeerRole.FOLLOWER);
+                if (((AtomicBoolean) ratis.call(division, "startComplete")).get() && isStarting()) {
+                    isPaused = !isVoter() && PrivateAccess.setElectionsPaused(division, true);
+                    var unused = ratis.call(division, "startAsPeer", RaftPeerRole.FOLLOWER);
                 }
             }
         });
+    }
+
+    /** Returns true while only {@link #resumeIfVoter} may resume the elections. */
+    public boolean isPaused() {
+        return isPaused;
+    }
+
+    /**
+     * May wait for the lock of the group.
+     *
+     * @param hasOtherPause true if the caller resumes the elections itself
+     */
+    public void resumeIfVoter(boolean hasOtherPause) {
+        if (!isPaused) {
+            return;
+        }
+        synchronized (division) {
+            if (isVoter() && division.getInfo().isAlive()) {
+                isPaused = !hasOtherPause && !PrivateAccess.setElectionsPaused(division, false);
+            }
+        }
+    }
+
+    private boolean isStarting() {
+        return division.getInfo().getLifeCycleState() == LifeCycle.State.STARTING;
+    }
+
+    private boolean isVoter() {
+        return division.getRaftConf().getCurrentPeers().stream()
+                .anyMatch(peer -> peer.getId().equals(division.getId()));
     }
 }

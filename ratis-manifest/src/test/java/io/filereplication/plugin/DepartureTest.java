@@ -632,10 +632,13 @@ class DepartureTest {
                 .setMessage(Message.valueOf(LogEntries.open(NodeId.of("n3"), UUID.randomUUID(), 0)))
                 .setType(RaftClientRequest.writeRequestType())
                 .build()));
+        Host third = new Host().start(); // The leader of two voters would hand over first.
         to.add(id);
+        third.add(id);
         setVoters(List.of(from, to), from, to);
-        setVoters(List.of(from, to), to);
-        await().atMost(TIMEOUT).until(() -> hasRemovedItself(files) || to.leadsFiles());
+        setVoters(List.of(from, to, third), from, to, third);
+        setVoters(List.of(from, to, third), to, third);
+        await().atMost(TIMEOUT).until(() -> hasRemovedItself(files) || to.leadsFiles() || third.leadsFiles());
 
         new Thread(write).start();
 

@@ -18,8 +18,10 @@ import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.CodeInjectionForTesting;
+import org.apache.ratis.util.LifeCycle;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -89,6 +91,44 @@ class InterruptedChangeTest {
         interrupt(() -> leader.group().changeMembers().remove(second.peer().getId(), TIMEOUT));
 
         assertWorksAfterRestart();
+        RaftServer.Division division = leader.server().getDivision(id);
+        await("the leader sends nothing to the removed node")
+                .atMost(TIMEOUT)
+                .untilAsserted(() ->
+                        assertThat(division.getInfo().getFollowerNextIndices()).isEmpty());
+    }
+
+    @Test
+    void aLeaderHandsOverBeforeItsRemoval() throws Exception {
+        leader.group().changeMembers().add(second.peer(), TIMEOUT);
+        put(follower, "second");
+        cutOffBeforeJointConfiguration();
+        interrupt(() -> leader.group().changeMembers().remove(first.peer().getId(), TIMEOUT));
+
+        leader = start(first, first.peer());
+        put(start(second), "late");
+    }
+
+    @Test
+    void aNewVoterSurvivesAnElectionThatFails() throws Exception {
+        cutOffBeforeJointConfiguration();
+        interrupt(() -> leader.group().changeMembers().add(second.peer(), TIMEOUT));
+        completeAdditionAlone();
+        CodeInjectionForTesting.put(BEFORE_APPEND, (self, sender, arguments) -> passUntil(true));
+        follower = start(second);
+        leader = start(first, first.peer());
+        DivisionInfo info = follower.server().getDivision(id).getInfo();
+        await().atMost(TIMEOUT).until(() -> info.getLifeCycleState() == LifeCycle.State.RUNNING);
+
+        leader.close();
+        await().atMost(TIMEOUT).until(info::isCandidate);
+        CodeInjectionForTesting.remove(BEFORE_APPEND);
+        leader = start(first, first.peer());
+
+        put(follower, "late");
+        // The node must be able to win an election again.
+        follower.group().changeMembers().remove(first.peer().getId(), TIMEOUT);
+        put(follower, "alone");
     }
 
     private void cutOffBeforeJointConfiguration() {
@@ -119,13 +159,16 @@ class InterruptedChangeTest {
         return true;
     }
 
-    private void interrupt(Callable<?> change) throws IOException {
-        var task = new FutureTask<>(change);
-        new Thread(task).start();
+    private void interrupt(Callable<?> change) throws Exception {
+        Thread caller = new Thread(new FutureTask<>(change));
+        caller.start();
         await().atMost(TIMEOUT).untilTrue(isCutOff);
-        awaitStoredConfiguration(leader.server().getDivision(id));
-        task.cancel(true);
+        for (FileReplicationNode node : running) {
+            awaitStoredConfiguration(node.server().getDivision(id));
+        }
+        caller.interrupt();
         stopAll();
+        caller.join(TIMEOUT.toMillis());
     }
 
     /** An only voter that is adding a second one still elects itself, and then appends the final configuration. */
