@@ -120,7 +120,7 @@ final class FirstReplay {
         }
         // Ratis changes the role, the term and the configuration under this lock.
         synchronized (division) {
-            if (!division.getInfo().isAlive() || log.startingVoter.isPaused()) {
+            if (!division.getInfo().isAlive()) {
                 return false;
             }
             if (log.configurationIndex() < 0
@@ -134,7 +134,8 @@ final class FirstReplay {
                     replaying = null;
                 }
             }
-            if (!isActive() || division.getInfo().isCandidate()) {
+            if (!log.startingVoter.isPaused()
+                    && (!isActive() || division.getInfo().isCandidate())) {
                 var unused = PrivateAccess.setElectionsPaused(division, false);
             }
         }

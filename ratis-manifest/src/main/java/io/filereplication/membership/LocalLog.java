@@ -275,6 +275,7 @@ final class LocalLog {
     boolean hasLeader() {
         DivisionInfo info = division.getInfo();
         return info.getLeaderId() != null
+                && !info.isCandidate() // A paused election does not clear the leader.
                 && (!info.isListener()
                         || info.getRoleInfoProto()
                                         .getFollowerInfo()

@@ -475,9 +475,14 @@ public final class Participation implements ManifestListener, AutoCloseable {
         }
     }
 
-    /** Returns true while only {@link FirstReplay} may resume the elections. */
     public boolean isReplaying() {
         return replay.isActive();
+    }
+
+    /** Returns true while only this object may resume the elections. */
+    public boolean controlsElections() {
+        LocalLog log = state.log();
+        return replay.isActive() || (log != null && log.startingVoter.isPaused());
     }
 
     private void checkPauses() {
@@ -572,8 +577,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     /** Records the log's position soon. Does no I/O, so the apply thread may call this. */
     void logChanged() {
         recordSoon.run();
-        LocalLog log = state.log();
-        if (replay.isActive() || (log != null && log.startingVoter.isPaused())) {
+        if (controlsElections()) {
             checkPausesSoon.run();
         }
     }

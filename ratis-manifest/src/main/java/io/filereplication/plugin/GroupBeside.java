@@ -144,10 +144,10 @@ final class GroupBeside {
                 .toList();
     }
 
-    /** During the first replay of the log, the elections resume only once the configuration is safe. */
-    void resumeElections(boolean isReplaying) throws IOException {
+    /** With another pause, such as that of the first replay, the elections resume only when that one ends. */
+    void resumeElections(boolean hasOtherPause) throws IOException {
         RaftServer server = Objects.requireNonNull(context.server().started());
-        if (!isReplaying) {
+        if (!hasOtherPause) {
             requireSuccess(server.leaderElectionManagement(LeaderElectionManagementRequest.newResume(
                     ClientId.randomId(), server.getId(), id, CallId.getAndIncrement())));
         }

@@ -350,7 +350,7 @@ final class HostedGroup implements LocalGroup {
     @Override
     public void resumeElections() throws IOException {
         GroupParts parts = table.find(directories.id());
-        beside().resumeElections(parts == null || parts.participation().isReplaying());
+        beside().resumeElections(parts == null || parts.participation().controlsElections());
     }
 
     @Override

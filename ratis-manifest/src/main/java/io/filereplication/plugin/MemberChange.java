@@ -148,7 +148,7 @@ public final class MemberChange {
         Map<NodeId, String> lacking(long index) throws InterruptedException;
 
         /** Submits the configuration {@code next} to Raft. Fails if the current members are not {@code present}. */
-        void set(GroupMembers present, GroupMembers next) throws IOException;
+        void set(GroupMembers present, GroupMembers next) throws IOException, InterruptedException;
 
         /** Closes connections. The group can be used again. */
         @Override

@@ -41,6 +41,8 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -63,6 +65,7 @@ import org.slf4j.LoggerFactory;
 final class RatisGroup implements MemberChange.Group {
     private static final Logger LOG = LoggerFactory.getLogger(RatisGroup.class);
     private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration TRANSFER_TIMEOUT = Duration.ofSeconds(5);
 
     private final GroupContext context;
     private final SharedParts node;
@@ -306,7 +309,7 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     @Override
-    public void set(GroupMembers present, GroupMembers next) throws IOException {
+    public void set(GroupMembers present, GroupMembers next) throws IOException, InterruptedException {
         handOverIfLeaving(present, next);
         RaftClient raftClient = clientOfLeader(present);
         try {
@@ -341,20 +344,27 @@ final class RatisGroup implements MemberChange.Group {
     /**
      * The leader of two voters should not remove itself. If it loses the lead while only its own log has the change,
      * Ratis does not let it campaign, and it cannot vote for the shorter log.
+     *
+     * @throws IOException if the change must wait, because the other voter may still be campaigning
      */
-    private void handOverIfLeaving(GroupMembers present, GroupMembers next) {
-        NodeId leader = allMembers.here().leader();
-        List<NodeId> staying = present.votersAlsoIn(next);
-        if (leader == null || present.voters().size() != 2 || staying.size() != 1 || staying.contains(leader)) {
+    private void handOverIfLeaving(GroupMembers present, GroupMembers next) throws IOException, InterruptedException {
+        List<RaftPeer> staying =
+                present.voters().stream().filter(next.voters()::contains).toList();
+        boolean isOfApplication = context.settings().manifest() != null;
+        if (isOfApplication || present.voters().size() != 2 || staying.size() != 1) {
             return;
         }
+        RaftPeer successor = staying.get(0);
+        // Ratis never hands over to a voter with a lower priority.
+        boolean mayLead = present.voters().stream().allMatch(voter -> voter.getPriority() <= successor.getPriority());
+        if (!mayLead || RaftIds.nodeId(successor).equals(allMembers.here().leader())) {
+            return;
+        }
+        var unused = clientOfLeader(present).admin().transferLeadership(successor.getId(), TRANSFER_TIMEOUT.toMillis());
         try {
-            var unused = clientOfLeader(present)
-                    .admin()
-                    .transferLeadership(RaftIds.peerId(staying.get(0)), MEMBER_TIMEOUT.toMillis());
-        } catch (IOException e) {
-            // Ratis never hands over to a voter with a lower priority, so the change must go on.
-            LOG.debug("{}: {} keeps the lead during its removal", context.log(), leader, e);
+            writer.awaitCurrent().get(TRANSFER_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+        } catch (ExecutionException | TimeoutException e) {
+            throw new IOException("The new leader " + successor.getId() + " is not ready: " + Reasons.of(e), e);
         }
     }
 

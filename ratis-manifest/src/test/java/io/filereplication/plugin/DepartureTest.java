@@ -637,6 +637,8 @@ class DepartureTest {
         third.add(id);
         setVoters(List.of(from, to), from, to);
         setVoters(List.of(from, to, third), from, to, third);
+        await().atMost(TIMEOUT)
+                .until(() -> files.getRaftConf().getCurrentPeers().size() == 3);
         setVoters(List.of(from, to, third), to, third);
         await().atMost(TIMEOUT).until(() -> hasRemovedItself(files) || to.leadsFiles() || third.leadsFiles());
 

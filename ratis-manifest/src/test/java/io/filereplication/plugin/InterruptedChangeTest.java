@@ -96,6 +96,7 @@ class InterruptedChangeTest {
                 .atMost(TIMEOUT)
                 .untilAsserted(() ->
                         assertThat(division.getInfo().getFollowerNextIndices()).isEmpty());
+        await().atMost(TIMEOUT).until(follower.group().parts().participation()::isRemoved);
     }
 
     @Test
@@ -169,6 +170,7 @@ class InterruptedChangeTest {
         caller.interrupt();
         stopAll();
         caller.join(TIMEOUT.toMillis());
+        assertThat(caller.isAlive()).isFalse();
     }
 
     /** An only voter that is adding a second one still elects itself, and then appends the final configuration. */
