@@ -2,6 +2,7 @@ package io.filereplication.config;
 
 import io.filereplication.FilePath;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.RaftDirectory;
@@ -18,30 +19,20 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
 import java.util.Set;
-import java.util.random.RandomGenerator;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Derives the id of a node whose settings have none. The node is the listed member with the name of this machine. After
- * the loss of its Raft log it needs a new id. It generates one, and stores it beside the log, so that both are lost
- * together:
- *
- * <pre>
- *   node.peers = files-0=files-0.files:6001:6002, files-1=files-1.files:6001:6002     the machine is files-1
- *   at the bootstrap                      files-1
- *   after the loss of the directory       files-1-k4xwz
- * </pre>
+ * Finds the {@link MemberName} and the id of a node whose settings have no id. The node is the listed member with the
+ * name of this machine. After the loss of its Raft log it generates a new id, and stores it beside the log, so that
+ * both are lost together.
  *
  * <p>The first id is not random, because all members must bootstrap the group with the same ids.
  */
 public final class Identity {
     private static final String FILE_NAME = "node-id";
-    /** Consonants and digits, so that an id spells no word and has no ambiguous characters. */
-    private static final String LETTERS = "bcdfghjkmnpqrstvwxz2456789";
-
-    private static final int RANDOM_LETTERS = 5;
 
     private Identity() {}
 
@@ -107,23 +98,15 @@ public final class Identity {
      * Generates a new id after the loss of {@code lost}, and stores it durably. The rest of the old log moves to
      * {@code lost-<id>}. The node must be closed.
      */
-    public static String renew(Path log, String lost) throws IOException {
-        StringBuilder id = new StringBuilder(
-                        stored(log) == null
-                                ? lost
-                                : lost.replaceFirst("-[" + LETTERS + "]{" + RANDOM_LETTERS + "}$", ""))
-                .append('-');
-        RandomGenerator random = new SecureRandom();
-        for (int i = 0; i < RANDOM_LETTERS; i++) {
-            id.append(LETTERS.charAt(random.nextInt(LETTERS.length())));
-        }
+    public static RaftPeerId renew(Path log, MemberName name, RaftPeerId lost) throws IOException {
+        RaftPeerId id = name.newId(new SecureRandom());
         try {
-            setAside(log, lost);
+            setAside(log, lost.toString());
             DurableFiles.LOCAL.replace(
                     log.resolve(FILE_NAME),
                     ".new",
                     out -> out.write(id.toString().getBytes(StandardCharsets.UTF_8)));
-            return id.toString();
+            return id;
         } catch (IOException e) {
             throw new IOException("This node's new id cannot be written: " + Reasons.of(e), e);
         }

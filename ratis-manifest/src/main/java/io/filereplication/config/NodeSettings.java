@@ -1,5 +1,7 @@
 package io.filereplication.config;
 
+import io.filereplication.ids.MemberName;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.setup.ServerPorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.File;
@@ -42,6 +44,7 @@ import org.jspecify.annotations.Nullable;
  * Ratis and for {@code FileReplicationConfigKeys}.
  *
  * @param self this node, with its role and the addresses at which other members reach it
+ * @param name this node's entry in the list of members
  * @param peers the members with their addresses, this node included
  * @param group the group with its initial members, or without members if the node waits until a member adds it
  * @param groupName the name from which the id of the group is derived
@@ -62,6 +65,7 @@ import org.jspecify.annotations.Nullable;
  */
 public record NodeSettings(
         RaftPeer self,
+        MemberName name,
         List<RaftPeer> peers,
         RaftGroup group,
         String groupName,
@@ -120,8 +124,10 @@ public record NodeSettings(
         String id = NodeKeys.value(values, NodeKeys.ID);
         boolean hasId = !id.isBlank();
         RaftPeerRole role = role(NodeKeys.value(values, NodeKeys.ROLE));
-        RaftPeer self = RaftPeer.newBuilder(
-                        hasId ? self(id, peers) : self(peers, NodeKeys.value(values, NodeKeys.MACHINE), log))
+        RaftPeer entry = hasId ? entryOfId(id, peers) : entryOfMachine(NodeKeys.value(values, NodeKeys.MACHINE), peers);
+        String generated = hasId ? null : Identity.stored(log);
+        RaftPeer self = RaftPeer.newBuilder(entry)
+                .setId(generated == null ? entry.getId() : RaftIds.peerId(PeerText.id(generated)))
                 .setStartupRole(role)
                 .build();
         boolean joins = joins(NodeKeys.value(values, NodeKeys.JOIN), log, warnings);
@@ -131,6 +137,7 @@ public record NodeSettings(
         String secrets = NodeKeys.value(values, NodeKeys.SECRETS);
         return new NodeSettings(
                 self,
+                MemberName.of(entry),
                 with(self, peers),
                 waits ? RaftGroup.valueOf(group) : RaftGroup.valueOf(group, peers),
                 groupName,
@@ -311,8 +318,8 @@ public record NodeSettings(
                 .toList();
     }
 
-    /** Finds this node in the list by the name of the machine. {@code log} is the group's Raft directory. */
-    private static RaftPeer self(List<RaftPeer> peers, String machine, Path log) throws IOException {
+    /** Finds this node in the list by the name of the machine. */
+    private static RaftPeer entryOfMachine(String machine, List<RaftPeer> peers) {
         Set<String> names = Identity.names(SettingText.plain(machine));
         RaftPeer listed = Identity.find(peers, names);
         if (listed == null) {
@@ -321,14 +328,10 @@ public record NodeSettings(
                     + " must have the name of this machine, '" + String.join(", ", names)
                     + "', as its host or id. " + NodeKeys.MACHINE + " and the variable HOSTNAME override this name");
         }
-        PeerText.requireTwoPorts(listed);
-        String stored = Identity.stored(log);
-        return stored == null
-                ? listed
-                : RaftPeer.newBuilder(listed).setId(PeerText.id(stored).value()).build();
+        return PeerText.requireTwoPorts(listed);
     }
 
-    private static RaftPeer self(String typed, List<RaftPeer> peers) {
+    private static RaftPeer entryOfId(String typed, List<RaftPeer> peers) {
         String plain = SettingText.plain(typed);
         for (String id : List.of(PeerText.id(typed).value(), PeerText.id(plain).value())) {
             for (RaftPeer peer : peers) {

@@ -3,6 +3,7 @@ package io.filereplication.membership;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.membership.Standing.Kind;
 import io.filereplication.status.MemberLog;
 import java.util.Collection;
@@ -32,6 +33,7 @@ final class Bootstrap {
     /** The standing of a listener until it has caught up for the first time. */
     static final Standing NEW_LISTENER = new Standing(Kind.RECOVERING, null);
 
+    private final Enrollment settings;
     private final NodeId self;
     private final Set<NodeId> others;
     private final boolean isListed;
@@ -41,19 +43,19 @@ final class Bootstrap {
     private final Map<NodeId, MemberLog> responses = new TreeMap<>();
 
     /**
-     * @param listed the initial members in the settings; none if the node waits to be added
-     * @param joins true if the group may exist without this node. The node then waits for a silent member without a
-     *     timeout, because otherwise two new nodes would bootstrap a second group while the only old member restarts
-     * @param isListener true if the node is to be a listener. It keeps its id after the loss of its log, unless the
-     *     group has it as a voter
+     * A node that {@linkplain Enrollment#joins joins} waits for a silent member without a timeout, because otherwise
+     * two new nodes would bootstrap a second group while the only old member restarts. A listener keeps its id after
+     * the loss of its log, unless the group has it as a voter.
+     *
      * @param formerHistory the history of the log that this node had according to its {@link LogWitness}, or null
      */
-    Bootstrap(NodeId self, Collection<NodeId> listed, boolean joins, boolean isListener, @Nullable UUID formerHistory) {
-        this.isListener = isListener;
-        this.self = self;
-        this.others = listed.stream().filter(id -> !id.equals(self)).collect(Collectors.toSet());
-        this.isListed = !listed.isEmpty();
-        this.joins = joins && !others.isEmpty();
+    Bootstrap(Enrollment settings, @Nullable UUID formerHistory) {
+        this.settings = settings;
+        this.self = RaftIds.nodeId(settings.self());
+        this.isListener = settings.isListener();
+        this.others = settings.listed().stream().filter(id -> !id.equals(self)).collect(Collectors.toSet());
+        this.isListed = !settings.listed().isEmpty();
+        this.joins = settings.joins() && !others.isEmpty();
         this.formerHistory = formerHistory == null ? null : formerHistory.toString();
     }
 
@@ -170,14 +172,15 @@ final class Bootstrap {
     /**
      * Returns true if the reply proves that this node had a log before. A writer session is proof, because a node opens
      * one only after its first log entry. For a node that is not an initial member, membership is proof too, because
-     * Ratis adds a node only after it has received the log.
+     * Ratis adds a node only after it has received the log. A recovery ends the sessions, but a member with a later id
+     * of this node's name remains as proof.
      */
     private boolean wasMember(MemberLog reply) {
         if (isListener && !reply.hasVoter(self)) {
             return false;
         }
         if (!listsThisNode(reply)) {
-            return joins && reply.hasRequester();
+            return joins && (reply.hasRequester() || reply.members().stream().anyMatch(settings::isLaterIdOfThisNode));
         }
         return reply.hasRequester()
                 || others.isEmpty()

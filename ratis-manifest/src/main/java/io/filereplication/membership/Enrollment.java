@@ -1,6 +1,7 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -13,6 +14,7 @@ import org.apache.ratis.protocol.RaftPeer;
  * The settings with which a {@code FileReplicationNode} bootstraps or joins its group. An application that runs its own
  * Ratis server manages the members itself, and has no enrollment.
  *
+ * @param name the name from which this node's id may have been generated, or else the id
  * @param group the group with its initial members; without members if the group exists already
  * @param joins true if the node may request to be added
  * @param mayChangeId true if the node may take a new id after it has lost its log
@@ -20,7 +22,13 @@ import org.apache.ratis.protocol.RaftPeer;
  * @param joinMarker the file that exists while the node waits to be added
  */
 public record Enrollment(
-        RaftPeer self, RaftGroup group, boolean joins, boolean mayChangeId, Duration timeout, Path joinMarker) {
+        RaftPeer self,
+        MemberName name,
+        RaftGroup group,
+        boolean joins,
+        boolean mayChangeId,
+        Duration timeout,
+        Path joinMarker) {
     public static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(30);
 
     /**
@@ -33,7 +41,16 @@ public record Enrollment(
 
     /** Returns the enrollment of that server. */
     public Enrollment joiningAs(RaftPeer peer) {
-        return new Enrollment(peer, RaftGroup.valueOf(group.getGroupId()), joins, mayChangeId, timeout, joinMarker);
+        return new Enrollment(
+                peer, name, RaftGroup.valueOf(group.getGroupId()), joins, mayChangeId, timeout, joinMarker);
+    }
+
+    /** Returns true if this node still has its name as its id, and {@code member} could have been generated from it. */
+    boolean isLaterIdOfThisNode(NodeId member) {
+        RaftPeer generated = RaftPeer.newBuilder().setId(member.value()).build();
+        return mayChangeId
+                && name.equals(MemberName.of(self))
+                && !name.among(List.of(generated), group.getPeers()).isEmpty();
     }
 
     /** The initial members. */

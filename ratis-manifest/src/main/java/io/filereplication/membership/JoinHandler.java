@@ -38,10 +38,14 @@ public final class JoinHandler {
      */
     public static final Duration GONE = Duration.ofSeconds(30);
 
+    /** Tests replace {@link #GONE} with a {@link Duration} under this key in the server's {@code Parameters}. */
+    public static final String GONE_PARAMETER = JoinHandler.class.getName() + ".gone";
+
     /** Timeout of one membership change. After it, the joining node repeats its request, possibly to another member. */
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
 
     private final Group group;
+    private final Duration gone;
     private final Scheduler time;
     private final NodeLog log;
     /** The node that is being added. Guarded by this object, like the next fields. */
@@ -71,7 +75,8 @@ public final class JoinHandler {
     }
 
     /** {@code time} must provide a worker thread that may be blocked for minutes. */
-    public JoinHandler(Group group, Scheduler time, NodeLog log) {
+    public JoinHandler(Group group, Duration gone, Scheduler time, NodeLog log) {
+        this.gone = gone;
         this.group = group;
         this.time = time;
         this.log = log;
@@ -120,9 +125,9 @@ public final class JoinHandler {
             group.prove(requester);
             List<RaftPeerId> replacedMembers = membersAtSameAddress(requester);
             if (!replacedMembers.isEmpty()) {
-                progress("it waits " + GONE.toSeconds() + " s, and then removes " + replacedMembers
+                progress("it waits " + gone.toSeconds() + " s, and then removes " + replacedMembers
                         + ", which had this address");
-                time.sleep(GONE);
+                time.sleep(gone);
             }
             List<RaftPeer> voters = group.addInPlace(requester, TIMEOUT, this::progress);
             log.info(

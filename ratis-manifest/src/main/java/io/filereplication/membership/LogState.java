@@ -126,8 +126,7 @@ sealed interface LogState {
                     settings.timeout(),
                     member -> settings.isListedAsListener() || (settings.isListener() && !member.hasVoter(self)));
             if (facts.log().isEmpty() && !settings.isListedAsListener()) {
-                Bootstrap bootstrap = new Bootstrap(
-                        self, settings.listed(), settings.joins(), settings.isListener(), start.formerHistory());
+                Bootstrap bootstrap = new Bootstrap(settings, start.formerHistory());
                 return new Bootstrapping(facts.log(), start, bootstrap, standing);
             }
             // A listener first records its log position when it has caught up. Without a recorded position, it was

@@ -10,6 +10,7 @@ import io.filereplication.ReplicationFilter;
 import io.filereplication.config.KnownSettings;
 import io.filereplication.config.NodeKeys;
 import io.filereplication.config.NodeSettings;
+import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Standing;
@@ -431,14 +432,15 @@ public final class FileReplicationNode implements AutoCloseable {
         public FileReplicationNode build() throws IOException {
             NodeSettings configured = readSettings();
             if (configured == null) {
-                return new FileReplicationNode(new NodeServer(plan(/* mayChangeId= */ false), null));
+                return new FileReplicationNode(new NodeServer(plan(/* machine= */ null), null));
             }
             Builder filled = filledFrom(configured);
             filled.secrets = secrets != null ? secrets : configured.readSecrets();
             configured.prepareDirectories();
             NodeServer.Socket socket =
                     new NodeServer.Socket(configured.socket(), configured.groupName(), ofCommand == null);
-            return new FileReplicationNode(new NodeServer(filled.plan(!configured.hasId()), socket));
+            return new FileReplicationNode(
+                    new NodeServer(filled.plan(configured.hasId() ? null : configured.name()), socket));
         }
 
         /** Returns null unless this builder was {@linkplain #configure configured}. */
@@ -480,7 +482,8 @@ public final class FileReplicationNode implements AutoCloseable {
             return hasSecretTls || configured.secretTls() ? filled.tlsFromSecret() : filled;
         }
 
-        private NodePlan plan(boolean mayChangeId) throws IOException {
+        /** {@code machine} is null if the user has chosen the id, which the node then keeps. */
+        private NodePlan plan(@Nullable MemberName machine) throws IOException {
             RaftPeer self = FileReplicationPlugin.Builder.given("this node's peer: setPeer", peer);
             RaftGroup members = FileReplicationPlugin.Builder.given("a group: setGroup", group);
             Path storage = FileReplicationPlugin.Builder.given("a directory for files: setStorageRoot", storageRoot);
@@ -495,7 +498,14 @@ public final class FileReplicationNode implements AutoCloseable {
             boolean usesSecretTls =
                     hasSecretTls || ServerPorts.needsSecretTls(listening, properties, parameters, isTrusted);
             return new NodePlan(
-                    new Enrollment(self, members, joins, mayChangeId, bootstrapTimeout, raft.resolve("joining")),
+                    new Enrollment(
+                            self,
+                            machine == null ? MemberName.of(self) : machine,
+                            members,
+                            joins,
+                            /* mayChangeId= */ machine != null,
+                            bootstrapTimeout,
+                            raft.resolve("joining")),
                     GroupSettings.of(members.getGroupId(), storage)
                             .withFilter(filter)
                             .withCopies(copies)

@@ -28,6 +28,7 @@ import io.filereplication.time.Scheduler;
 import io.filereplication.upgrade.FormatUpgrade;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.InstantSource;
 import java.util.List;
 import java.util.Objects;
@@ -168,7 +169,9 @@ final class GroupParts implements AutoCloseable {
 
     private JoinHandler newJoinHandler() {
         JoinTarget target = new JoinTarget(raft.members, raft.histories(), files.fetcher, this::changeMembers);
-        return new JoinHandler(target, context.newScheduler("members", 1), context.newLog());
+        Duration gone = context.node().parameters.get(JoinHandler.GONE_PARAMETER, Duration.class);
+        return new JoinHandler(
+                target, gone == null ? JoinHandler.GONE : gone, context.newScheduler("members", 1), context.newLog());
     }
 
     /** {@code joinHandler} is null in an application's own server, which adds no node on request. */

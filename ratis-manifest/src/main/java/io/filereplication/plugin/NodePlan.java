@@ -73,7 +73,7 @@ record NodePlan(
         if (rejection.is(Standing.Kind.LOST)) {
             Path log = raft.resolve(files.group().getUuid().toString());
             self = RaftPeer.newBuilder(self)
-                    .setId(Identity.renew(log, self.getId().toString()))
+                    .setId(Identity.renew(log, enrollment.name(), self.getId()))
                     .build();
             next = files.withAddresses(NodeSettings.with(self, List.copyOf(files.addresses())));
         }

@@ -2,11 +2,13 @@ package io.filereplication.config;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.ids.MemberName;
 import java.net.UnknownHostException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Set;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -49,14 +51,17 @@ class IdentityTest {
     }
 
     @Test
-    void aNewIdBeginsWithTheOldOneAndIsKept() throws Exception {
+    void aNewIdBeginsWithTheNameAndIsKept() throws Exception {
         assertThat(Identity.stored(log)).isNull();
 
-        String first = Identity.renew(log, "n1");
+        MemberName name = new MemberName("n1");
+        RaftPeerId first = Identity.renew(log, name, RaftPeerId.valueOf("n1"));
 
-        assertThat(first).matches("n1-[a-z0-9]{5}");
-        assertThat(Identity.stored(log)).isEqualTo(first);
-        assertThat(Identity.renew(log, "n1")).isNotEqualTo(first);
+        assertThat(first.toString()).matches("n1-[a-z0-9]{5}");
+        assertThat(Identity.stored(log)).isEqualTo(first.toString());
+        assertThat(Identity.renew(log, name, first).toString())
+                .matches("n1-[a-z0-9]{5}")
+                .isNotEqualTo(first.toString());
         assertThat(log).isDirectoryNotContaining(file -> file.toString().endsWith(".new"));
     }
 

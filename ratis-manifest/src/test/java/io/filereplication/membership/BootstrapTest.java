@@ -3,8 +3,10 @@ package io.filereplication.membership;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.NodeId;
+import io.filereplication.ids.MemberName;
 import io.filereplication.membership.Standing.Kind;
 import io.filereplication.status.MemberLog;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.HashSet;
@@ -13,6 +15,10 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -27,7 +33,45 @@ final class BootstrapTest {
     private static final UUID HISTORY = new UUID(1, 1);
 
     private static Bootstrap bootstrap(boolean joins) {
-        return new Bootstrap(SELF, ALL, joins, false, null);
+        return bootstrap(ALL, joins, false, null);
+    }
+
+    private static Bootstrap bootstrap(List<NodeId> listed, boolean joins, boolean isListener, UUID formerHistory) {
+        RaftPeer self = RaftPeer.newBuilder(peer(SELF))
+                .setStartupRole(isListener ? RaftPeerRole.LISTENER : RaftPeerRole.FOLLOWER)
+                .build();
+        RaftGroup group = RaftGroup.valueOf(
+                RaftGroupId.valueOf(HISTORY),
+                listed.stream().map(BootstrapTest::peer).toList());
+        return new Bootstrap(
+                new Enrollment(
+                        self, MemberName.of(self), group, joins, true, Enrollment.DEFAULT_TIMEOUT, Path.of("unused")),
+                formerHistory);
+    }
+
+    private static RaftPeer peer(NodeId id) {
+        return RaftPeer.newBuilder().setId(id.value()).build();
+    }
+
+    /** A recovery has ended the writer session of n1. */
+    @Test
+    void aMemberWithAnIdFromThisNodesNameProvesThatTheLogIsLost() {
+        assertThat(standingBeside("n1-k4xwz")).isEqualTo(Kind.LOST);
+        assertThat(standingBeside("n1-spare")).isEqualTo(Kind.ABSENT);
+    }
+
+    private static Kind standingBeside(String member) {
+        Bootstrap bootstrap = bootstrap(true);
+        NodeId witness = OTHERS.get(0);
+        bootstrap.add(
+                witness,
+                MemberLog.newBuilder(witness)
+                        .hasEntries(true)
+                        .history(HISTORY.toString())
+                        .members(Set.of(witness, NodeId.of(member)))
+                        .hasLeader(true)
+                        .build());
+        return bootstrap.decide(true).kind();
     }
 
     private static Kind after(Bootstrap bootstrap, Response response) {
@@ -116,14 +160,13 @@ final class BootstrapTest {
     /** The log may begin with a configuration in which the listener is a voter. */
     @Test
     void aListenerWithANewLogAbstainsUntilItHasCaughtUp() {
-        assertThat(new Bootstrap(SELF, List.of(), true, true, null).afterFirstEntry())
+        assertThat(bootstrap(List.of(), true, true, null).afterFirstEntry())
                 .isEqualTo(new Standing(Kind.RECOVERING, null));
-        assertThat(new Bootstrap(SELF, List.of(), true, false, null).afterFirstEntry())
-                .isEqualTo(Standing.VOTING);
+        assertThat(bootstrap(List.of(), true, false, null).afterFirstEntry()).isEqualTo(Standing.VOTING);
     }
 
     private static Standing listenerAfter(boolean hasWritten, Set<NodeId> listeners) {
-        Bootstrap bootstrap = new Bootstrap(SELF, List.of(), true, true, null);
+        Bootstrap bootstrap = bootstrap(List.of(), true, true, null);
         NodeId witness = OTHERS.get(0);
         bootstrap.add(
                 witness,
@@ -276,7 +319,7 @@ final class BootstrapTest {
 
     @Test
     void aWipedNodeWaitsPastTheTimeoutAndReportsALostLogIfItsOldGroupStillExists() {
-        Bootstrap bootstrap = new Bootstrap(SELF, ALL, false, false, HISTORY);
+        Bootstrap bootstrap = bootstrap(ALL, false, false, HISTORY);
 
         assertThat(after(bootstrap, Response.EMPTY)).isEqualTo(Kind.WAITING);
         assertThat(after(bootstrap, Response.BOOTSTRAPPED_WITH_NEW_MEMBER)).isEqualTo(Kind.LOST);
@@ -300,9 +343,9 @@ final class BootstrapTest {
 
     @Test
     void aJoiningNodeWithAnEmptyLogReportsALostLogIfTheGroupAlreadyListsIt() {
-        assertThat(after(new Bootstrap(SELF, List.of(), true, false, null), Response.BOOTSTRAPPED_WITHOUT_NODE))
+        assertThat(after(bootstrap(List.of(), true, false, null), Response.BOOTSTRAPPED_WITHOUT_NODE))
                 .isEqualTo(Kind.ABSENT);
-        assertThat(after(new Bootstrap(SELF, List.of(), true, false, null), Response.BOOTSTRAPPED_WITH_NEW_MEMBER))
+        assertThat(after(bootstrap(List.of(), true, false, null), Response.BOOTSTRAPPED_WITH_NEW_MEMBER))
                 .isEqualTo(Kind.LOST);
     }
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.ids.MemberName;
 import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
@@ -87,7 +88,13 @@ final class ParticipationTest {
 
     private static Enrollment enrollment(RaftPeer self, RaftPeer... listed) {
         return new Enrollment(
-                self, RaftGroup.valueOf(GROUP, listed), false, false, Enrollment.DEFAULT_TIMEOUT, Path.of("unused"));
+                self,
+                MemberName.of(self),
+                RaftGroup.valueOf(GROUP, listed),
+                false,
+                false,
+                Enrollment.DEFAULT_TIMEOUT,
+                Path.of("unused"));
     }
 
     @BeforeEach

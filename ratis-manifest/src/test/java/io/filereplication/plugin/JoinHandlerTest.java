@@ -23,7 +23,8 @@ final class JoinHandlerTest {
     private final ManualScheduler time = new ManualScheduler();
     private final MemberChangeTest.FakeGroup group = new MemberChangeTest.FakeGroup();
     private boolean provesTheSecret = true;
-    private final JoinHandler admission = new JoinHandler(new Group(), time, NodeLog.of(NodeId.of("n1"), null, time));
+    private final JoinHandler admission =
+            new JoinHandler(new Group(), JoinHandler.GONE, time, NodeLog.of(NodeId.of("n1"), null, time));
 
     private final class Group implements JoinHandler.Group {
         @Override
