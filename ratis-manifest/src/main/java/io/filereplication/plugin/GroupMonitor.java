@@ -8,6 +8,7 @@ import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Reachability;
 import io.filereplication.pull.Puller;
 import io.filereplication.status.DiskProbe;
+import io.filereplication.status.LoggedProblems;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.store.LocalFiles;
@@ -18,10 +19,8 @@ import io.filereplication.workaround.ListenerFix;
 import io.filereplication.workaround.RemovedFollowerFix;
 import io.filereplication.workaround.RemovedLeaderFix;
 import java.time.Duration;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.server.RaftServer;
@@ -87,13 +86,13 @@ final class GroupMonitor {
     void start() {
         puller.followsLog(health.isFit());
         polling.executeSoon(this::pollDisks);
-        polling.executeAfter(INTERVAL, () -> poll(new HashSet<>()));
+        polling.executeAfter(INTERVAL, () -> poll(new LoggedProblems(polling)));
     }
 
     /**
      * Takes neither the lock of Ratis's server nor that of its log, because a disk that hangs can hold both for ever.
      */
-    private void poll(Set<Problem> logged) {
+    private void poll(LoggedProblems logged) {
         try {
             removedLeader.apply(context.division());
             RaftServer.Division division = context.running();
@@ -110,11 +109,7 @@ final class GroupMonitor {
             }
             leadership.poll();
             files.poll(reachability);
-            List<Problem> problems = problems();
-            logged.retainAll(problems);
-            problems.stream()
-                    .filter(logged::add)
-                    .forEach(problem -> context.log().warn(LOG, "{}", problem));
+            logged.toWarnOf(problems()).forEach(problem -> context.log().warn(LOG, "{}", problem));
         } finally {
             polling.executeAgain(INTERVAL, () -> poll(logged));
         }
