@@ -40,7 +40,7 @@ final class PeerFailureLog {
         if (shouldLog(peer, Condition.RESTING)) {
             log.warn(
                     LOG,
-                    "authentication with {} failed and is retried once a minute. Check that both nodes have the same secret, cluster name and group. Reason: {}",
+                    "authentication with {} failed and is retried once a minute. Unless a new node has its address, check that both nodes have the same secret, cluster name and group. Reason: {}",
                     peer,
                     reason);
         }

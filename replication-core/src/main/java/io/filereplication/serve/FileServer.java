@@ -55,6 +55,7 @@ public final class FileServer implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(FileServer.class);
 
     private final ServerSessions sessions;
+    private final NodeId self;
     private final Membership members;
     /** Null if this server sends snapshots. */
     private final @Nullable HoldHandler holdHandler;
@@ -118,6 +119,7 @@ public final class FileServer implements AutoCloseable {
         this.capacity = capacity;
         this.scheduler = capacity.scheduler;
         this.sessions = new ServerSessions(credentials, members, scheduler::nanoTime, random);
+        this.self = credentials.self();
         this.members = members;
         this.holdHandler = holdHandler;
         this.snapshots = snapshots;
@@ -197,6 +199,9 @@ public final class FileServer implements AutoCloseable {
         if (failure == ProofFailure.UNKNOWN_SESSION || failure == ProofFailure.WITHDRAWN_SECRET) {
             // Each restart and each rotation ends sessions. If the sender lacks the secret, its next hello fails.
             LOG.debug("{}: the sender must open a new session: {}", log, why);
+        } else if (failure == ProofFailure.HELLO_TAG && !members.members().contains(self)) {
+            // A node that waits to be added gets the hellos for the member that had its address.
+            LOG.debug("{}: a hello may be meant for another node: {}", log, why);
         } else {
             log.failure(LOG, "refused an unauthenticated message: {}", why);
         }
