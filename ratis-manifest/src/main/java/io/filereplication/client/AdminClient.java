@@ -89,6 +89,18 @@ public final class AdminClient {
         return ClientProtoUtils.toGroupInfoReply(rawInfo(group, server));
     }
 
+    /**
+     * Returns the id of the server that has the group at the address of {@code peer}, or null if none replies. Blocks.
+     */
+    public @Nullable RaftPeerId idAt(RaftGroupId group, RaftPeer peer) {
+        try {
+            return RaftPeerId.valueOf(
+                    info(group, peer).getRoleInfoProto().getSelf().getId());
+        } catch (IOException silent) {
+            return null;
+        }
+    }
+
     /** Like {@link #info}, but sends one request, also if the server lacks the group. Blocks. */
     public GroupInfoReplyProto rawInfo(RaftGroupId group, RaftPeer server) throws IOException {
         GroupInfoRequest request = new GroupInfoRequest(id, server.getId(), group, NO_CALL_ID);

@@ -213,7 +213,8 @@ final class Bootstrap {
                         List.of(reply.id()),
                         "waits, because " + reply.id()
                                 + " has an older release, and cannot tell if this node has lost its log. Upgrade "
-                                + reply.id() + ", or start this node without joining (setJoining) if it is new")
+                                + reply.id()
+                                + ", or start this node without joining (node.join, or setJoining with setPeer) if it is new")
                 : waiting(
                         Code.AWAITING_LEADER,
                         List.of(reply.id()),
@@ -226,7 +227,7 @@ final class Bootstrap {
         return Code.NOT_A_MEMBER
                 .problem(reply.id() + " has this group already, and " + self + " is not one of its members ("
                         + reply.members().stream().map(NodeId::value).sorted().collect(Collectors.joining(", "))
-                        + "): let this node join (setJoining). To add it manually instead, let it also list only itself, and add it on "
+                        + "): let this node join (node.join, or setJoining with setPeer). To add it manually instead, let it also list only itself, and add it on "
                         + reply.id() + " (changeMembers().add)")
                 .with("node", self);
     }

@@ -110,15 +110,12 @@ public record GroupMembers(List<RaftPeer> voters, List<RaftPeer> listeners) {
         return new GroupMembers(without(id, voters), without(id, listeners));
     }
 
-    /** Returns a copy in which {@code joining} replaces any member that has the same address. */
-    public GroupMembers withInPlace(RaftPeer joining) {
-        GroupMembers next = this;
-        for (RaftPeer peer : all()) {
-            if (peer.getAddress().equals(joining.getAddress()) && !peer.getId().equals(joining.getId())) {
-                next = next.without(peer.getId());
-            }
-        }
-        return next.with(joining);
+    /** Returns a copy in which {@code joining} has the place of the {@code replaced} members. */
+    public GroupMembers withInPlace(RaftPeer joining, List<RaftPeer> replaced) {
+        return new GroupMembers(
+                        except(voters, replaced).toList(),
+                        except(listeners, replaced).toList())
+                .with(joining);
     }
 
     private static List<RaftPeer> without(RaftPeerId id, List<RaftPeer> peers) {

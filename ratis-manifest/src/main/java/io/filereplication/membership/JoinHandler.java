@@ -1,14 +1,19 @@
 package io.filereplication.membership;
 
+import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.JoinReply;
+import io.filereplication.status.JoinRequest;
+import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.jspecify.annotations.Nullable;
@@ -16,12 +21,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Handles join requests. If a member had the same address, the new node replaces it, because a node that lost its disk
- * comes back at its address under a new id:
+ * Handles join requests. A node that has lost its disk comes back under a new id. It replaces the member that had its
+ * address, and the member that has its name:
  *
  * <pre>
- *   voters n1, n2, n3          n3 has lost its disk, and n3-k4x requests to join, from n3's address
- *   voters n1, n2, n3-k4x      {@link #GONE} later, if n3-k4x is still there
+ *   voters n1, n2, n3            n3 has lost its disk, and n3-k4xwz requests to join
+ *   voters n1, n2, n3-k4xwz      {@link #GONE} later, if n3-k4xwz is still there and n3 has not replied
  * </pre>
  *
  * <p>{@code MemberChange} performs each membership change, and ensures that every file keeps enough copies.
@@ -32,9 +37,8 @@ public final class JoinHandler {
     private static final Logger LOG = LoggerFactory.getLogger(JoinHandler.class);
 
     /**
-     * The time to wait before a member is replaced by a new node at the same address. The old member may still return,
-     * for example if its disk was mounted late. The delay also keeps out a node that restarts repeatedly with an empty
-     * disk.
+     * The time to wait before a member is replaced by a new node. The old member may still return, for example if its
+     * disk was mounted late. The delay also keeps out a node that restarts repeatedly with an empty disk.
      */
     public static final Duration GONE = Duration.ofSeconds(30);
 
@@ -43,6 +47,8 @@ public final class JoinHandler {
 
     /** Timeout of one membership change. After it, the joining node repeats its request, possibly to another member. */
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
+
+    private static final Duration POLL = Duration.ofSeconds(1);
 
     private final Group group;
     private final Duration gone;
@@ -60,6 +66,12 @@ public final class JoinHandler {
         /** The voters and listeners; none if this node is in no group yet. */
         List<RaftPeer> members();
 
+        /** The members that have this name. */
+        List<RaftPeer> named(MemberName name);
+
+        /** Returns the member's address if it replies there, and not another node. Blocks for some seconds at most. */
+        Optional<String> runningAt(RaftPeer member);
+
         /**
          * Verifies that the joining node knows the shared secret. Otherwise throws an exception that names the node and
          * the reason.
@@ -67,10 +79,10 @@ public final class JoinHandler {
         void prove(RaftPeer joining) throws IOException, InterruptedException;
 
         /**
-         * Makes the node a member with its startup role, in place of the members at its address, and returns the
+         * Makes the node a member with its startup role, in place of the {@code replaced} members, and returns the
          * voters. {@code waiting} gets the progress.
          */
-        List<RaftPeer> addInPlace(RaftPeer joining, Duration timeout, Consumer<String> waiting)
+        List<RaftPeer> addInPlace(RaftPeer joining, List<RaftPeer> replaced, Duration timeout, Consumer<String> waiting)
                 throws IOException, InterruptedException;
     }
 
@@ -82,8 +94,9 @@ public final class JoinHandler {
         this.log = log;
     }
 
-    /** Starts to add {@code requester} unless another node is being added, and returns the state of the request. */
-    public synchronized JoinReply handle(RaftPeer requester) {
+    /** Starts to add the requester unless another node is being added, and returns the state of the request. */
+    public synchronized JoinReply handle(JoinRequest request) {
+        RaftPeer requester = request.peer();
         if (group.members().isEmpty()) {
             return new JoinReply(
                     "it is in no group yet. Only voters can bootstrap a group: start them, and list them (node.peers)",
@@ -96,7 +109,7 @@ public final class JoinHandler {
             joining = requester.getId();
             state = "it begins";
             isWorking = true;
-            time.executeSoon(() -> add(requester));
+            time.executeSoon(() -> add(request));
         }
         // Report success as "still working", so that the added node logs no warning before it sees the new
         // configuration in its log.
@@ -118,26 +131,25 @@ public final class JoinHandler {
         isAdded = hasSucceeded;
     }
 
-    private void add(RaftPeer requester) {
+    private void add(JoinRequest request) {
+        RaftPeer requester = request.peer();
         String result = "it failed, see its log";
         boolean hasSucceeded = false;
         try {
             group.prove(requester);
-            List<RaftPeerId> replacedMembers = membersAtSameAddress(requester);
-            if (!replacedMembers.isEmpty()) {
-                progress("it waits " + gone.toSeconds() + " s, and then removes " + replacedMembers
-                        + ", which had this address");
-                time.sleep(gone);
+            List<RaftPeer> replaced = predecessors(request);
+            if (!replaced.isEmpty()) {
+                awaitSilence(replaced);
             }
-            List<RaftPeer> voters = group.addInPlace(requester, TIMEOUT, this::progress);
+            List<RaftPeer> voters = group.addInPlace(requester, replaced, TIMEOUT, this::progress);
             log.info(
                     LOG,
                     "added {}{} at {}, which asked for it{}; voters: {}",
                     RaftIds.isListener(requester) ? "the listener " : "",
                     requester.getId(),
                     requester.getAddress(),
-                    replacedMembers.isEmpty() ? "" : ", in place of " + replacedMembers,
-                    voters.stream().map(RaftPeer::getId).toList());
+                    replaced.isEmpty() ? "" : ", in place of " + ids(replaced),
+                    ids(voters));
             result = "it is a member";
             hasSucceeded = true;
         } catch (IOException | IllegalArgumentException e) {
@@ -150,11 +162,39 @@ public final class JoinHandler {
         }
     }
 
-    private List<RaftPeerId> membersAtSameAddress(RaftPeer requester) {
-        return group.members().stream()
-                .filter(member -> member.getAddress().equals(requester.getAddress()))
-                .map(RaftPeer::getId)
-                .filter(id -> !id.equals(requester.getId()))
+    private List<RaftPeer> predecessors(JoinRequest request) {
+        RaftPeer requester = request.peer();
+        MemberName name = request.replaces();
+        return Stream.concat(
+                        group.members().stream()
+                                .filter(member -> member.getAddress().equals(requester.getAddress())),
+                        name == null ? Stream.empty() : group.named(name).stream())
+                .filter(member -> !member.equals(requester))
+                .distinct()
                 .toList();
+    }
+
+    /** Throws {@link IOException} if one of the {@code replaced} members replies within {@link #GONE}. */
+    private void awaitSilence(List<RaftPeer> replaced) throws IOException, InterruptedException {
+        Deadline silence = new Deadline(time, gone);
+        while (true) {
+            for (RaftPeer member : replaced) {
+                Optional<String> address = group.runningAt(member);
+                if (address.isPresent()) {
+                    throw new IOException(member.getId() + " has the same name, and still runs at " + address.get()
+                            + ". Stop it if this node replaces it. Otherwise empty this node's Raft directory, and give"
+                            + " this node another name (node.peers)");
+                }
+            }
+            if (silence.isOver()) {
+                return;
+            }
+            progress("it replaces " + ids(replaced) + " after " + gone.toSeconds() + " s without a reply from there");
+            time.sleep(POLL);
+        }
+    }
+
+    private static List<RaftPeerId> ids(List<RaftPeer> peers) {
+        return peers.stream().map(RaftPeer::getId).toList();
     }
 }

@@ -7,9 +7,11 @@ import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.JoinReply;
+import io.filereplication.status.JoinRequest;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.Timeouts;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -17,8 +19,8 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BiFunction;
 import java.util.function.BooleanSupplier;
-import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -27,16 +29,18 @@ import org.slf4j.LoggerFactory;
 /**
  * Sends join requests to the listed members, one after another, until this node is a member. While a member handles the
  * request, only that member is polled. A marker file in the Raft directory exists meanwhile, so joining continues after
- * a restart. A member that was removed joins again at its next start, and not while it runs.
+ * a restart. It contains the node's name if the node {@linkplain JoinRequest#replaces replaces} a member. A member that
+ * was removed joins again at its next start, and not while it runs.
  */
 public final class Joining {
     private static final Logger LOG = LoggerFactory.getLogger(Joining.class);
     private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration PAUSE = Duration.ofMillis(500);
 
+    private final Enrollment settings;
     private final Path marker;
     private final Supplier<List<NodeId>> listed;
-    private final Function<NodeId, CompletableFuture<JoinReply>> send;
+    private final BiFunction<NodeId, JoinRequest, CompletableFuture<JoinReply>> send;
     private final BooleanSupplier isMember;
     private final Scheduler time;
     private final NodeLog log;
@@ -45,19 +49,19 @@ public final class Joining {
     private volatile Optional<Problem> problem = Optional.empty();
 
     /**
-     * @param marker the file that exists while this node waits to be added
      * @param listed returns the other nodes that the settings or the configuration list
      * @param send sends the request to one of them
      * @param isMember returns true if the group has added this node
      */
     public Joining(
-            Path marker,
+            Enrollment settings,
             Supplier<List<NodeId>> listed,
-            Function<NodeId, CompletableFuture<JoinReply>> send,
+            BiFunction<NodeId, JoinRequest, CompletableFuture<JoinReply>> send,
             BooleanSupplier isMember,
             Scheduler time,
             NodeLog log) {
-        this.marker = marker;
+        this.settings = settings;
+        this.marker = settings.joinMarker();
         this.listed = listed;
         this.send = send;
         this.isMember = isMember;
@@ -73,7 +77,7 @@ public final class Joining {
     /** Call this when the node starts. {@code isNew} is true if it has neither a log nor initial members. */
     public void begin(boolean isNew) throws IOException {
         if (isNew || Files.exists(marker)) {
-            join();
+            join(isNew);
         }
     }
 
@@ -82,7 +86,7 @@ public final class Joining {
         if (!isStarted.get()) {
             time.executeSoon(() -> {
                 try {
-                    join();
+                    join(/* isNew= */ false);
                 } catch (IOException e) {
                     log.failure(LOG, "cannot join: {}", Reasons.of(e));
                 }
@@ -90,13 +94,19 @@ public final class Joining {
         }
     }
 
-    private void join() throws IOException {
+    private void join(boolean isNew) throws IOException {
         if (listed.get().isEmpty() || isStarted.get()) {
             return;
         }
-        DurableFiles.LOCAL.create(marker);
+        if (isNew && settings.mayChangeId()) {
+            byte[] name = settings.name().value().getBytes(StandardCharsets.UTF_8);
+            DurableFiles.LOCAL.replace(marker, ".new", out -> out.write(name));
+        } else {
+            DurableFiles.LOCAL.create(marker);
+        }
+        JoinRequest request = new JoinRequest(settings.requester(), Files.size(marker) > 0 ? settings.name() : null);
         if (isStarted.compareAndSet(false, true)) {
-            send(0);
+            send(request, 0);
         }
     }
 
@@ -105,7 +115,7 @@ public final class Joining {
         isStopped = true;
     }
 
-    private void send(int memberIndex) {
+    private void send(JoinRequest request, int memberIndex) {
         if (isStopped) {
             return;
         }
@@ -115,17 +125,18 @@ public final class Joining {
         }
         List<NodeId> members = listed.get();
         if (members.isEmpty()) {
-            time.executeAfter(PAUSE, () -> send(0));
+            time.executeAfter(PAUSE, () -> send(request, 0));
             return;
         }
         NodeId member = members.get(memberIndex % members.size());
-        var unused = Timeouts.failAfter(RESPONSE_TIMEOUT, send.apply(member)).handle((reply, failure) -> {
-            boolean isWorking = reply != null && reply.isWorking();
-            reportProgress(member, reply, failure);
-            int next = isWorking ? memberIndex : memberIndex + 1;
-            time.executeAfter(PAUSE, () -> send(next));
-            return null;
-        });
+        var unused = Timeouts.failAfter(RESPONSE_TIMEOUT, send.apply(member, request))
+                .handle((reply, failure) -> {
+                    boolean isWorking = reply != null && reply.isWorking();
+                    reportProgress(member, reply, failure);
+                    int next = isWorking ? memberIndex : memberIndex + 1;
+                    time.executeAfter(PAUSE, () -> send(request, next));
+                    return null;
+                });
     }
 
     private void end() {

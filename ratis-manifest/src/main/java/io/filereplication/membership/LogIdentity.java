@@ -77,6 +77,14 @@ public final class LogIdentity {
     private final Set<NodeId> abstaining = ConcurrentHashMap.newKeySet();
 
     private volatile boolean isPolling = true;
+    private volatile Repliers repliers = (asked, reply, failure) -> {};
+
+    /** Learns who has replied to each request for a peer's log, because another node may have that peer's address. */
+    @FunctionalInterface
+    public interface Repliers {
+        /** {@code reply} is null after a failure, and for a node of another history. Must not block. */
+        void onResult(RaftPeer asked, @Nullable MemberLog reply, @Nullable Throwable failure);
+    }
 
     /** This node's own log, with which the peers' logs are compared. */
     interface OwnLog {
@@ -141,6 +149,10 @@ public final class LogIdentity {
         this.client = clients.apply(() -> peers().values());
         this.time = time;
         this.isOfApplication = isOfApplication;
+    }
+
+    public void setRepliers(Repliers listener) {
+        repliers = listener;
     }
 
     /**
@@ -246,6 +258,7 @@ public final class LogIdentity {
 
     private CompletableFuture<MemberLog> request(NodeId member, boolean mayShare) {
         ByteString request = StatusMessages.requestLog(self);
+        RaftPeer asked = peers().get(member);
         CompletableFuture<MemberLog> decoded = (mayShare
                         ? noted(member, client.poll(member, request))
                         : send(member, request))
@@ -257,7 +270,12 @@ public final class LogIdentity {
                     }
                     throw new CompletionException(failure);
                 })
-                .whenComplete((reply, failure) -> recordResponse(member, reply));
+                .whenComplete((reply, failure) -> {
+                    recordResponse(member, reply);
+                    if (asked != null) {
+                        repliers.onResult(asked, conflicts.containsKey(member) ? null : reply, failure);
+                    }
+                });
     }
 
     /**
@@ -348,7 +366,7 @@ public final class LogIdentity {
                     .problem(
                             names(others) + (others.size() == 1 ? " belongs" : " belong")
                                     + " to another history of this group: the group was recovered or bootstrapped twice. The two sides reject each other's votes and log entries."
-                                    + " Choose one history. On each node of the other history, move the Raft directory away, and let the node join (setJoining) or add it (changeMembers().add)")
+                                    + " Choose one history. On each node of the other history, move the Raft directory away, and let the node join (node.join, or setJoining with setPeer) or add it (changeMembers().add)")
                     .with("members", others));
         }
         List<NodeId> diverged = reported(true);
@@ -358,7 +376,7 @@ public final class LogIdentity {
                             + " have diverged: a node has voted with a Raft"
                             + " directory that was restored from a copy, and each side may have changes that the other lacks."
                             + " The two sides reject each other's votes and log entries. Choose one side, save the files of the other, and let its nodes join under new ids"
-                            + " (setJoining)")
+                            + " (node.join, or setJoining with setPeer)")
                     .with("members", diverged));
         }
         return problems;

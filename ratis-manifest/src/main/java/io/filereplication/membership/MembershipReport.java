@@ -33,14 +33,28 @@ public record MembershipReport(
         if (standing.isRejected()) {
             return Optional.ofNullable(standing.problem());
         }
+        if (joining != null && enrollment != null && !enrollment.isListener() && waitsToBeAdded(enrollment)) {
+            return Optional.of(
+                    Code.JOINING.problem(
+                            "This node waits until a member adds it (changeMembers().add), because it may join (node.join) and"
+                                    + " lists only itself (node.peers). To start a new group of one instead, remove node.join"));
+        }
         return participation.removedBy().map(member -> {
             String removed =
                     "This node is not a member any more: it was removed from the group, as " + member + " confirms. ";
             return joining != null
                             && (participation.mayRejoin() || joining.problem().isPresent())
                     ? Code.JOINING.problem(removed + "It joins again").with("members", member)
-                    : Code.REMOVED.problem(removed + "Stop it, or let it join again (setJoining)");
+                    : Code.REMOVED.problem(
+                            removed + "Stop it, or let it join again (node.join, or setJoining with setPeer)");
         });
+    }
+
+    private boolean waitsToBeAdded(Enrollment settings) {
+        return settings.group().getPeers().isEmpty()
+                && participation.wasOpened()
+                && participation.hasEmptyLog()
+                && members.allAndListed().size() <= 1;
     }
 
     /** The problem of a node that {@linkplain Enrollment#restartsToJoin restarts its server}. */
@@ -85,7 +99,7 @@ public record MembershipReport(
                     .problem(
                             "The settings list " + LogIdentity.names(absent) + ", but this group of " + voters
                                     + (voters == 1 ? " voter" : " voters")
-                                    + " has no such member, and keeps no files there. Let each listed node join (setJoining) with an empty Raft directory, or remove it from the list (node.peers)")
+                                    + " has no such member, and keeps no files there. Let each listed node join (node.join, or setJoining with setPeer) with an empty Raft directory, or remove it from the list (node.peers)")
                     .with("members", absent));
         }
         return problems;
@@ -101,9 +115,10 @@ public record MembershipReport(
             boolean waits = settings.isListener()
                     && (joining == null || members.allAndListed().size() <= 1);
             return waits
-                    ? Optional.of(Code.LISTENER_ALONE.problem(
-                            "This listener is in no group, and cannot bootstrap one. Add it as a listener on a member (changeMembers().add), or"
-                                    + " let it join (setJoining) with the voters in its list (node.peers)"))
+                    ? Optional.of(
+                            Code.LISTENER_ALONE.problem(
+                                    "This listener is in no group, and cannot bootstrap one. Add it as a listener on a member (changeMembers().add), or"
+                                            + " let it join (node.join, or setJoining with setPeer) with the voters in its list (node.peers)"))
                     : Optional.empty();
         }
         boolean isListener = members.peers(RaftPeerRole.LISTENER).contains(settings.self());
@@ -114,9 +129,10 @@ public record MembershipReport(
         }
         String role = isListener ? "listener" : "voter";
         return Optional.of(Code.ROLE_DIFFERS
-                .problem("This node stays a " + role + ", although its settings have another role. Start it as a "
-                        + role + ". To change the role instead, remove " + self
-                        + " from the group (changeMembers().remove), and let this node join (setJoining)")
+                .problem(
+                        "This node stays a " + role + ", although its settings have another role. Start it as a "
+                                + role + ". To change the role instead, remove " + self
+                                + " from the group (changeMembers().remove), and let this node join (node.join, or setJoining with setPeer)")
                 .with("node", self));
     }
 }

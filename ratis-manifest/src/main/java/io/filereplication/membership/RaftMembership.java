@@ -2,16 +2,16 @@ package io.filereplication.membership;
 
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
+import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.stream.DataStreamAddresses;
 import java.util.ArrayList;
-import java.util.Collection;
 import java.util.Collections;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -33,7 +33,13 @@ import org.jspecify.annotations.Nullable;
 public final class RaftMembership implements Membership, DataStreamAddresses {
     private final Supplier<RaftServer.@Nullable Division> division;
     /** Addresses that take precedence over those in the configuration. */
-    private final Map<RaftPeerId, RaftPeer> addresses;
+    private final ListedMembers listed;
+    /** Each member at the address from which it last replied. */
+    private final Map<NodeId, RaftPeer> repliedAt = new ConcurrentHashMap<>();
+    /**
+     * The members at whose {@linkplain #atOwnAddress own address} a node that is no member has sent the latest reply.
+     */
+    private final Set<NodeId> displaced = ConcurrentHashMap.newKeySet();
     /**
      * Cache of the members, which are needed for every file. A configuration object never changes, so the cache is
      * valid for the same object.
@@ -48,9 +54,9 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
     private record CachedMembers(@Nullable RaftConfiguration configuration, Set<NodeId> members, Set<NodeId> voters) {}
 
     /** {@code division} returns null while the server does not serve the group. */
-    public RaftMembership(Supplier<RaftServer.@Nullable Division> division, Collection<RaftPeer> addresses) {
+    public RaftMembership(Supplier<RaftServer.@Nullable Division> division, ListedMembers listed) {
         this.division = division;
-        this.addresses = addresses.stream().collect(Collectors.toMap(RaftPeer::getId, peer -> peer));
+        this.listed = listed;
     }
 
     @Override
@@ -61,6 +67,60 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
     @Override
     public Set<NodeId> voters() {
         return cachedMembers().voters();
+    }
+
+    /**
+     * The members that may have files. If a new node has the address of a member, that member's disk is gone, so a file
+     * that all others lack is unavailable.
+     */
+    public Set<NodeId> withDisks() {
+        Set<NodeId> members = members();
+        return displaced.isEmpty()
+                ? members
+                : members.stream().filter(id -> !displaced.contains(id)).collect(Collectors.toUnmodifiableSet());
+    }
+
+    /**
+     * Notes who has replied to a request for {@code asked}. Returns the replier if the list has its address under its
+     * name, and otherwise null.
+     *
+     * @param replier null if nobody has replied, or a node of another history
+     * @param hasLog true if the replier is known to have a log. A new machine has its name as its id at first
+     */
+    public @Nullable RaftPeer onReply(RaftPeer asked, @Nullable RaftPeerId replier, boolean hasLog) {
+        Set<NodeId> members = members();
+        NodeId id = RaftIds.nodeId(asked);
+        if (hasLog && asked.getId().equals(replier)) {
+            repliedAt.put(id, asked);
+        }
+        repliedAt.keySet().retainAll(members);
+        if (replier != null
+                && !members.contains(RaftIds.nodeId(replier))
+                && asked.getAddress().equals(atOwnAddress(asked).getAddress())) {
+            displaced.add(id);
+        } else {
+            displaced.remove(id);
+        }
+        displaced.retainAll(members);
+        return replier == null ? null : listed.onReply(asked.getAddress(), replier, members);
+    }
+
+    /**
+     * Returns {@code member} with the address from which it last replied, or else with its address in the
+     * configuration. The list does not count, because it may already have the address of the machine that will replace
+     * the member.
+     */
+    public RaftPeer atOwnAddress(RaftPeer member) {
+        RaftConfiguration configuration = configuration();
+        RaftPeer configured = configuration == null
+                ? null
+                : configuration.getPeer(member.getId(), RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER);
+        return repliedAt.getOrDefault(RaftIds.nodeId(member), configured == null ? member : configured);
+    }
+
+    /** Returns the members that have this name. */
+    public List<RaftPeer> named(MemberName name) {
+        return listed.named(name, all());
     }
 
     private CachedMembers cachedMembers() {
@@ -129,7 +189,8 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
         Set<NodeId> members = members();
         return members.isEmpty()
                 ? Set.of()
-                : addresses.values().stream()
+                : listed.ids().stream()
+                        .filter(id -> named(new MemberName(id.toString())).isEmpty())
                         .map(RaftIds::nodeId)
                         .filter(id -> !members.contains(id) && !hasWritten.test(id))
                         .collect(Collectors.toCollection(TreeSet::new));
@@ -137,7 +198,7 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
 
     /** Voters, listeners, and the other nodes whose addresses the settings list. */
     public List<RaftPeer> allAndListed() {
-        Map<RaftPeerId, RaftPeer> all = new LinkedHashMap<>(addresses);
+        Map<RaftPeerId, RaftPeer> all = listed.all(members());
         all().forEach(peer -> all.put(peer.getId(), peer));
         return List.copyOf(all.values());
     }
@@ -152,7 +213,7 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
 
     /** Returns {@code member} with the addresses that this node uses for it. */
     public RaftPeer where(RaftPeer member) {
-        RaftPeer moved = addresses.get(member.getId());
+        RaftPeer moved = listed.get(member.getId());
         return moved == null
                 ? member
                 : RaftPeer.newBuilder(moved)

@@ -10,8 +10,9 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
-import java.util.stream.Stream;
+import java.util.function.UnaryOperator;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.ServerRpcProto;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -34,19 +35,22 @@ public final class SnapshotMembers implements Membership, DataStreamAddresses {
     private final NodeId self;
     private final RaftGroupId group;
     private final RaftServer server;
-    /** The addresses in the settings. Ratis keeps the old addresses of members that have moved, also on the leader. */
-    private final List<RaftPeer> addresses;
+    /**
+     * Applies the addresses in the settings. Ratis keeps the old addresses of members that have moved, also on the
+     * leader.
+     */
+    private final UnaryOperator<RaftPeer> where;
     /**
      * The members that a leader has named in its notification to install a snapshot. Newer than this node's
      * configuration, which may be empty.
      */
     private volatile Collection<RaftPeer> named = List.of();
 
-    public SnapshotMembers(NodeId self, RaftGroupId group, RaftServer server, List<RaftPeer> addresses) {
+    public SnapshotMembers(NodeId self, RaftGroupId group, RaftServer server, UnaryOperator<RaftPeer> where) {
         this.self = self;
         this.group = group;
         this.server = server;
-        this.addresses = addresses;
+        this.where = where;
     }
 
     public void named(Collection<RaftPeer> members) {
@@ -73,10 +77,12 @@ public final class SnapshotMembers implements Membership, DataStreamAddresses {
 
     @Override
     public @Nullable RaftPeer peer(NodeId id) {
-        return Stream.concat(addresses.stream(), named.stream())
+        return named.stream()
                 .filter(peer -> RaftIds.nodeId(peer).equals(id))
                 .findFirst()
-                .orElseGet(() -> peers().get(id));
+                .or(() -> Optional.ofNullable(peers().get(id)))
+                .map(where)
+                .orElse(null);
     }
 
     /**

@@ -52,7 +52,7 @@ public record Standing(Kind kind, @Nullable Problem problem) {
     /** Returns the instructions that tell an operator how to replace a {@code LOST} node. */
     static String newId(NodeId self) {
         return "remove " + self
-                + " from the group (changeMembers().remove), and let this node join under a new id (setJoining)";
+                + " from the group (changeMembers().remove), and let this node join under a new id (node.join, or setJoining with setPeer)";
     }
 
     /** The standing of {@code self} after it has lost its log or a part of it. */

@@ -160,7 +160,7 @@ final class GroupFiles {
     private PullerPeers newPullerPeers(Routes routes) {
         PeerResolver defaultResolver = new OriginFirstResolver(context.self(), members, health);
         PeerResolver resolver = context.settings().resolver().apply(defaultResolver);
-        return new PullerPeers(fetcher, resolver, members, defaultResolver.equals(resolver) ? routes : null);
+        return new PullerPeers(fetcher, resolver, members::withDisks, defaultResolver.equals(resolver) ? routes : null);
     }
 
     private PullerHost newPullerHost() {

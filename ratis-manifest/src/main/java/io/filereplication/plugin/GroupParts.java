@@ -168,7 +168,13 @@ final class GroupParts implements AutoCloseable {
     }
 
     private JoinHandler newJoinHandler() {
-        JoinTarget target = new JoinTarget(raft.members, raft.histories(), files.fetcher, this::changeMembers);
+        JoinTarget target = new JoinTarget(
+                context.settings().group(),
+                context.node().admin,
+                raft.members,
+                raft.histories(),
+                files.fetcher,
+                this::changeMembers);
         Duration gone = context.node().parameters.get(JoinHandler.GONE_PARAMETER, Duration.class);
         return new JoinHandler(
                 target, gone == null ? JoinHandler.GONE : gone, context.newScheduler("members", 1), context.newLog());
@@ -179,7 +185,7 @@ final class GroupParts implements AutoCloseable {
         return new MemberRequests(
                 status.local,
                 raft.participation::describe,
-                joinHandler == null ? peer -> JoinReply.NONE : joinHandler::handle,
+                joinHandler == null ? request -> JoinReply.NONE : joinHandler::handle,
                 raft::termReport,
                 files.trash::handle,
                 leadership.reachability::report,

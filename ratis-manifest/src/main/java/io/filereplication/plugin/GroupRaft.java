@@ -12,6 +12,7 @@ import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.StoppedBefore;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Joining;
+import io.filereplication.membership.ListedMembers;
 import io.filereplication.membership.LogIdentity;
 import io.filereplication.membership.LogWitness;
 import io.filereplication.membership.MembershipReport;
@@ -19,6 +20,7 @@ import io.filereplication.membership.Participation;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Standing;
 import io.filereplication.setup.RaftDirectories;
+import io.filereplication.status.MemberLog;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.status.RaftHealth;
@@ -41,8 +43,8 @@ import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.protocol.exceptions.ServerNotReadyException;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /** The layer of a group that uses Raft: the members, this node's right to vote, and the writer of log entries. */
@@ -89,7 +91,7 @@ final class GroupRaft {
         SharedParts node = context.node();
         GroupSettings settings = context.settings();
         NodeId self = context.self();
-        members = new RaftMembership(context::division, settings.addresses());
+        members = new RaftMembership(context::division, new ListedMembers(settings.addresses(), enrollment));
         // A server that does not use the plugin's registry has another state machine in this group.
         BooleanSupplier isInitialized =
                 () -> stateMachine == null || stateMachine.getServer().isDone();
@@ -115,6 +117,9 @@ final class GroupRaft {
                 members::allAndListed,
                 clients::apply,
                 settings.manifest() != null));
+        if (enrollment != null) {
+            histories().setRepliers((asked, reply, failure) -> onResult(asked, reply, failure, connections));
+        }
         client = clients.apply(() -> ofThisHistory(members.all()));
         UUID process = new UUID(context.random().nextLong(), context.random().nextLong());
         writer = new Writer(
@@ -218,13 +223,33 @@ final class GroupRaft {
         return beside != null && participation.mayRejoin() && context.running() != null && beside.isWantedHere();
     }
 
+    private void onResult(RaftPeer asked, @Nullable MemberLog reply, @Nullable Throwable failure, Scheduler workers) {
+        if (reply != null) {
+            onReply(asked, RaftIds.peerId(reply.id()), reply.hasEntries());
+        } else if (failure != null && Reasons.root(failure) instanceof ServerNotReadyException) {
+            // Ratis passes no query to a node that waits to be added, but reveals its id.
+            workers.executeSoon(() ->
+                    onReply(asked, context.node().admin.idAt(context.settings().group(), asked), false));
+        } else {
+            onReply(asked, null, false);
+        }
+    }
+
+    private void onReply(RaftPeer asked, @Nullable RaftPeerId replier, boolean hasLog) {
+        RaftPeer listed = members.onReply(asked, replier, hasLog);
+        RaftServer.Division division = context.division();
+        if (listed != null && division != null) {
+            context.node().staleConnections.move(division, listed);
+        }
+    }
+
     private Joining newJoining(Enrollment own) {
-        ByteString request = StatusMessages.requestToJoin(own.requester());
         MemberTransport known = histories().transport(members::allAndListed);
         return new Joining(
-                own.joinMarker(),
+                own,
                 () -> List.copyOf(known.others()),
-                member -> known.send(member, request).thenApply(StatusMessages::decodeJoin),
+                (member, request) ->
+                        known.send(member, StatusMessages.encode(request)).thenApply(StatusMessages::decodeJoin),
                 // The configuration of a removed node may still contain it.
                 () -> isCurrent() && members.isCommittedMember(own.self().getId()),
                 context.scheduler(),

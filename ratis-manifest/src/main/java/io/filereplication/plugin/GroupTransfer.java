@@ -31,8 +31,8 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.InstantSource;
-import java.util.List;
 import java.util.Optional;
+import java.util.function.UnaryOperator;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.server.RaftServer;
@@ -112,12 +112,7 @@ abstract class GroupTransfer {
             Scheduler scheduler = closer.add(threads.newScheduler(name, MAX_WORKERS));
             NodeLog log = NodeLog.of(self, RaftIds.groupId(group), scheduler);
             SnapshotMembers members = new SnapshotMembers(
-                    self,
-                    group,
-                    server,
-                    replicated == null
-                            ? List.of()
-                            : List.copyOf(replicated.settings().addresses()));
+                    self, group, server, replicated == null ? UnaryOperator.identity() : replicated.members()::where);
             Histories histories = replicated == null
                     ? Histories.NONE
                     : new ManifestHistories(

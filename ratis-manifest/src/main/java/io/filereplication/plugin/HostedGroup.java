@@ -19,6 +19,7 @@ import io.filereplication.client.AdminClient;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
+import io.filereplication.membership.ListedMembers;
 import io.filereplication.membership.LogWitness;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.setup.FileGroupDirectories;
@@ -108,7 +109,7 @@ final class HostedGroup implements LocalGroup {
     }
 
     private HostedGroup with(GroupSettings given) {
-        where = new RaftMembership(() -> null, given.addresses())::where;
+        where = new RaftMembership(() -> null, new ListedMembers(given.addresses(), null))::where;
         settings = given;
         return this;
     }

@@ -1,8 +1,10 @@
 package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
+import io.filereplication.client.AdminClient;
 import io.filereplication.fetch.AuthenticatedFetcher;
 import io.filereplication.fetch.FetchException;
+import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.membership.JoinHandler;
 import io.filereplication.membership.LogIdentity;
@@ -10,8 +12,10 @@ import io.filereplication.membership.RaftMembership;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 
 /**
@@ -21,11 +25,27 @@ import org.apache.ratis.protocol.RaftPeer;
  * authenticate.
  */
 record JoinTarget(
-        RaftMembership membership, LogIdentity histories, AuthenticatedFetcher fetcher, Supplier<MemberChange> changes)
+        RaftGroupId group,
+        AdminClient admin,
+        RaftMembership membership,
+        LogIdentity histories,
+        AuthenticatedFetcher fetcher,
+        Supplier<MemberChange> changes)
         implements JoinHandler.Group {
     @Override
     public List<RaftPeer> members() {
         return membership.all();
+    }
+
+    @Override
+    public List<RaftPeer> named(MemberName name) {
+        return membership.named(name);
+    }
+
+    @Override
+    public Optional<String> runningAt(RaftPeer member) {
+        RaftPeer own = membership.atOwnAddress(member);
+        return member.getId().equals(admin.idAt(group, own)) ? Optional.of(own.getAddress()) : Optional.empty();
     }
 
     @Override
@@ -48,8 +68,9 @@ record JoinTarget(
     }
 
     @Override
-    public List<RaftPeer> addInPlace(RaftPeer outsider, Duration timeout, Consumer<String> waiting)
+    public List<RaftPeer> addInPlace(
+            RaftPeer outsider, List<RaftPeer> replaced, Duration timeout, Consumer<String> waiting)
             throws IOException, InterruptedException {
-        return changes.get().whileWaiting(waiting).addInPlace(outsider, timeout);
+        return changes.get().whileWaiting(waiting).addInPlace(outsider, replaced, timeout);
     }
 }

@@ -1,7 +1,9 @@
 package io.filereplication.plugin;
 
+import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.Problem.Code;
+import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
@@ -108,6 +110,12 @@ public final class MemberChange {
             return Optional.empty();
         }
 
+        /** The members that have this name. */
+        List<RaftPeer> named(MemberName name);
+
+        /** Returns a file that this node has failed to fetch, if there is one. */
+        Optional<FilePath> failedFile();
+
         /** Returns true if this node knows a leader. Without a quorum there is none. */
         boolean hasLeader();
 
@@ -192,12 +200,13 @@ public final class MemberChange {
     }
 
     /**
-     * Like {@link #add}, and removes the members at the same address in the same step. Nobody reaches them there any
-     * more, so no new file relies on them. If they were removed afterwards, a quorum would need one more voter until
-     * then. A group of three would not survive that the new member is lost, too.
+     * Like {@link #add}, and removes the {@code replaced} members in the same step. They are silent, so no new file
+     * relies on them. If they were removed afterwards, a quorum would need one more voter until then. A group of three
+     * would not survive that the new member is lost, too.
      */
-    List<RaftPeer> addInPlace(RaftPeer joining, Duration timeout) throws MemberChangeException, InterruptedException {
-        return add(joining, members -> members.withInPlace(joining), timeout);
+    List<RaftPeer> addInPlace(RaftPeer joining, List<RaftPeer> replaced, Duration timeout)
+            throws MemberChangeException, InterruptedException {
+        return add(joining, members -> members.withInPlace(joining, replaced), timeout);
     }
 
     private List<RaftPeer> add(RaftPeer joining, UnaryOperator<GroupMembers> wanted, Duration timeout)
@@ -239,7 +248,7 @@ public final class MemberChange {
             if (wanted.apply(now).voters().isEmpty()) {
                 throw new MemberChangeException(
                         Kind.INVALID,
-                        "The listener " + name + " has the address of the last voter: give it another one");
+                        "The listener " + name + " would replace the last voter: give it another address and name");
             }
             return new Attempt(name + " was not made a member", deadline).change(wanted);
         }
@@ -249,6 +258,8 @@ public final class MemberChange {
      * Removes a member, running or not. Never use its id again. Waits up to {@code timeout} for the leader and the
      * files.
      *
+     * @param member the exact id. A machine that has lost its disk keeps its name {@code n3}, but has an id such as
+     *     {@code n3-k4xwz}. The call rejects the name, because a repeated call must never remove a successor
      * @return the remaining voters
      * @throws MemberChangeException if the node is still a member, or nobody knows yet
      */
@@ -256,11 +267,24 @@ public final class MemberChange {
             throws MemberChangeException, InterruptedException {
         Deadline deadline = new Deadline(time, timeout);
         try (group) {
+            rejectName(member);
             if (members().without(member).voters().isEmpty()) {
                 throw new MemberChangeException(Kind.INVALID, member + " is the last voter: add another member first");
             }
             rejectIfFollowing(followed -> followed.find(member) != null, member);
             return new Attempt(member + " was not removed", deadline).change(members -> members.without(member));
+        }
+    }
+
+    private void rejectName(RaftPeerId member) throws MemberChangeException {
+        for (RaftPeer named : group.named(new MemberName(member.toString()))) {
+            if (!named.getId().equals(member)) {
+                throw new MemberChangeException(
+                        Kind.INVALID,
+                        member + " is not a member, but the name of the member " + named.getId() + " at "
+                                + named.getAddress() + ". Nothing was removed. To remove that member, give its id, "
+                                + named.getId());
+            }
         }
     }
 
@@ -442,7 +466,7 @@ public final class MemberChange {
                 } catch (IOException e) {
                     if (deadline.isOver()) {
                         String reason = joining.getId() + " does not answer at " + Reasons.of(e)
-                                + ". Start it without members (setJoining), or correct the address";
+                                + ". Start it without members (node.join, or setJoining with setPeer), or correct the address";
                         throw failure(
                                 Kind.NOT_READY, reason, "", new ProblemException(Code.NOT_A_MEMBER.problem(reason), e));
                     }
@@ -493,8 +517,9 @@ public final class MemberChange {
             List<NodeId> behind = staying.stream().filter(lacking::containsKey).toList();
             int having = staying.size() - behind.size();
             if (having < next.neededCopies()) {
-                return Optional.of("every file must be on " + next.neededCopies()
-                        + " of the remaining voters, but is on " + having + ". " + describe(behind, lacking));
+                return Optional.of(
+                        "every file must be on " + next.neededCopies() + " of the remaining voters, but is on " + having
+                                + ". " + describe(behind, lacking) + failedFile(now, next));
             }
             return new FilteredCopies(group, now, next, lacking.keySet()).obstacle(index, () -> {
                 waiting.accept("counting the copies of each file");
@@ -502,6 +527,19 @@ public final class MemberChange {
                 isCountCutShort = deadline.isOver();
                 return !isCountCutShort;
             });
+        }
+
+        /** Names a file that may be only on a leaving voter. */
+        private String failedFile(GroupMembers now, GroupMembers next) {
+            String leaving = now.votersNotIn(next).stream()
+                    .map(voter -> voter.getId().toString())
+                    .collect(Collectors.joining(" and "));
+            return group.failedFile()
+                    .filter(path -> !leaving.isEmpty())
+                    .map(path -> ". No member has sent " + path + ". If only " + leaving + " had it, start " + leaving
+                            + " again, or give up the file and remove " + leaving
+                            + " by force (changeMembers().force().remove)")
+                    .orElse("");
         }
 
         /** Returns false if the voters have changed meanwhile. */

@@ -163,7 +163,7 @@ final class NodeServer {
         }
         // Closing a server waits for its workers, so this needs another thread.
         Thread thread = new Thread(() -> replace(rejected, standing, done), rejected.owned() + "-join");
-        thread.setDaemon(true);
+        thread.setDaemon(false); // No other thread keeps the JVM alive between the two servers.
         try {
             thread.start();
         } catch (OutOfMemoryError e) {

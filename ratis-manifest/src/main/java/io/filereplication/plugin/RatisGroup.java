@@ -8,6 +8,7 @@ import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.client.AdminClient;
 import io.filereplication.client.LocalFileReplication;
+import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
@@ -16,6 +17,7 @@ import io.filereplication.membership.GroupMembers;
 import io.filereplication.membership.LogIdentity;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.plugin.MemberChangeException.Kind;
+import io.filereplication.pull.PullFailure;
 import io.filereplication.pull.PullNumber;
 import io.filereplication.pull.Puller;
 import io.filereplication.setup.PeerDiscovery;
@@ -121,6 +123,21 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     @Override
+    public List<RaftPeer> named(MemberName name) {
+        return membership.named(name);
+    }
+
+    @Override
+    public Optional<FilePath> failedFile() {
+        Set<FileVersion> lost = new HashSet<>(puller.unavailable(Integer.MAX_VALUE));
+        return puller.failures(lost.size() + 1).stream()
+                .map(PullFailure::version)
+                .filter(version -> !lost.contains(version))
+                .map(FileVersion::path)
+                .findFirst();
+    }
+
+    @Override
     public boolean hasLeader() {
         return allMembers.here().leader() != null;
     }
@@ -174,7 +191,7 @@ final class RatisGroup implements MemberChange.Group {
                     Kind.NOT_READY,
                     Code.NOT_A_MEMBER.problem(
                             self + " at " + joining.getAddress()
-                                    + " has a group of its own: start it without members (setJoining) and with an empty Raft directory"));
+                                    + " has a group of its own: start it without members (node.join, or setJoining with setPeer) and with an empty Raft directory"));
         }
         // The role of a node with a log is that of an old configuration, and says nothing about its settings.
         boolean isListener = info.getRoleInfoProto().getRole() == RaftPeerRole.LISTENER;

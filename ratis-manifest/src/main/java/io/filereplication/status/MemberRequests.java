@@ -1,7 +1,6 @@
 package io.filereplication.status;
 
 import static io.filereplication.status.StatusMessages.encode;
-import static io.filereplication.status.StatusMessages.peer;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
@@ -11,7 +10,6 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
-import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -31,7 +29,7 @@ import org.jspecify.annotations.Nullable;
 public record MemberRequests(
         LocalStatus status,
         Function<NodeId, MemberLog> log,
-        Function<RaftPeer, JoinReply> joins,
+        Function<JoinRequest, JoinReply> joins,
         Supplier<@Nullable TermReport> term,
         Function<StatusRequestProto, ByteString> emptyTrash,
         Supplier<ReachReport> reach,
@@ -46,7 +44,7 @@ public record MemberRequests(
     public MemberRequests(
             LocalStatus status,
             Function<NodeId, MemberLog> log,
-            Function<RaftPeer, JoinReply> joins,
+            Function<JoinRequest, JoinReply> joins,
             Supplier<@Nullable TermReport> term,
             Function<StatusRequestProto, ByteString> emptyTrash,
             Supplier<ReachReport> reach) {
@@ -75,9 +73,11 @@ public record MemberRequests(
                     case PATH ->
                         encode(status.file(FilePath.ofUtf8(parsed.getPath().toByteArray())));
                     case LOG_FOR -> encode(log.apply(NodeId.of(parsed.getLogFor())));
-                    case JOIN -> encode(joins.apply(peer(parsed.getJoin(), RaftPeerRole.FOLLOWER)));
+                    case JOIN ->
+                        encode(joins.apply(StatusMessages.decodeJoinRequest(parsed.getJoin(), RaftPeerRole.FOLLOWER)));
                     case JOIN_AS_LISTENER ->
-                        encode(joins.apply(peer(parsed.getJoinAsListener(), RaftPeerRole.LISTENER)));
+                        encode(joins.apply(
+                                StatusMessages.decodeJoinRequest(parsed.getJoinAsListener(), RaftPeerRole.LISTENER)));
                     case EXCLUDED -> status.exclusions(parsed.getExcluded());
                     case TERM -> TermReport.encode(term.get());
                     case EMPTY_TRASH -> emptyTrash.apply(parsed);

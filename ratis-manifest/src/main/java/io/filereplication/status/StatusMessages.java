@@ -6,6 +6,7 @@ import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
+import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.pull.Transfer;
 import io.filereplication.status.proto.StatusProtocol.FailureProto;
@@ -23,6 +24,7 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
@@ -66,17 +68,25 @@ public final class StatusMessages {
         return newRequest().setLogFor(requester.value()).build().toByteString();
     }
 
-    /** Encodes the request of {@code joining} to become a member with its startup role. */
-    public static ByteString requestToJoin(RaftPeer joining) {
+    public static ByteString encode(JoinRequest request) {
+        RaftPeer joining = request.peer();
         MemberProto.Builder member = MemberProto.newBuilder()
                 .setId(joining.getId().toString())
                 .setAddress(joining.getAddress())
-                .setDataStreamAddress(joining.getDataStreamAddress());
+                .setDataStreamAddress(joining.getDataStreamAddress())
+                .setName(Objects.toString(request.replaces(), ""));
         return (RaftIds.isListener(joining)
                         ? newRequest().setJoinAsListener(member)
                         : newRequest().setJoin(member))
                 .build()
                 .toByteString();
+    }
+
+    static JoinRequest decodeJoinRequest(MemberProto member, RaftPeerRole role) {
+        String name = member.getName();
+        return new JoinRequest(
+                peer(member, role),
+                name.isEmpty() ? null : new MemberName(NodeId.of(name).value()));
     }
 
     /** Returns a request without a kind. */

@@ -19,6 +19,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.raftlog.RaftLogIndex;
@@ -110,6 +111,12 @@ public final class PrivateAccess {
             "restart the leader then",
             field("grpc.server.GrpcServerProtocolClient", "channel", Object.class),
             field("grpc.server.GrpcServerProtocolClient", "hbChannel", Object.class));
+
+    static final PrivateAccess PEER_ADDRESS = new PrivateAccess(
+            "a member with a generated id is not reached after its address has changed",
+            "write that id into node.peers",
+            field("util.PeerProxyMap", "peers", Map.class),
+            field("util.PeerProxyMap$PeerAndProxy", "peer", RaftPeer.class));
 
     static final PrivateAccess APPEND_STREAM = new PrivateAccess(
             "a large change on a slow link causes elections",
@@ -224,6 +231,7 @@ public final class PrivateAccess {
             PENDING_WRITES,
             CLIENT_BYTES,
             PEER_CHANNEL,
+            PEER_ADDRESS,
             APPEND_STREAM,
             SNAPSHOT_PIECES,
             CACHE_EVICTION,

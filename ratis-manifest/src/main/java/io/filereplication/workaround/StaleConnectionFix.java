@@ -6,6 +6,8 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.UnknownHostException;
 import java.time.Duration;
+import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
@@ -14,8 +16,10 @@ import java.util.stream.Stream;
 import org.apache.ratis.grpc.server.GrpcServicesImpl;
 import org.apache.ratis.proto.RaftProtos.ReadIndexReplyProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerRpcWithProxy;
 import org.apache.ratis.thirdparty.io.grpc.CallOptions;
 import org.apache.ratis.thirdparty.io.grpc.Channel;
 import org.apache.ratis.thirdparty.io.grpc.ClientCall;
@@ -83,6 +87,25 @@ public final class StaleConnectionFix {
                         && heartbeats.getState(false) == ConnectivityState.READY) {
                     ping(heartbeats, timeout, onStale);
                 }
+            }
+        }));
+    }
+
+    /**
+     * Makes the server connect to {@code peer} at this address. Ratis keeps the first address that it has learned of an
+     * id. Idempotent.
+     */
+    public void move(RaftServer.Division division, RaftPeer peer) {
+        RaftServer server = division.getRaftServer();
+        if (!(server.getServerRpc() instanceof RaftServerRpcWithProxy<?, ?> rpc)) {
+            return;
+        }
+        rpc.addRaftPeers(List.of(peer));
+        scheduler.executeSoon(() -> PrivateAccess.PEER_ADDRESS.use(division, ratis -> {
+            Object entry = ((Map<?, ?>) ratis.call(rpc.getProxies(), "peers")).get(peer.getId());
+            if (entry != null && !peer.getAddress().equals(((RaftPeer) ratis.call(entry, "peer")).getAddress())) {
+                ratis.set(entry, "peer", peer);
+                replace(server, peer.getId());
             }
         }));
     }

@@ -491,7 +491,7 @@ class CommandLineTest {
     @Test
     void whoIsNoMemberIsRemovedAlreadyAndTheLastOneStays() {
         assertThat(ask("member", "remove", "n9"))
-                .isEqualTo(new Said(0, "The group continues without n9; voters: 1\n", ""));
+                .isEqualTo(new Said(0, "Nothing was removed; voters: 1\n", "n9 is not a member. The members are n1\n"));
         assertThat(ask("member", "remove", "n1").code()).isEqualTo(ExitCode.USAGE.number());
         assertThat(ask("member", "add", "n2:1").code()).isEqualTo(ExitCode.USAGE.number());
         assertThat(ask("member", "add", "n1=127.0.0.1:1:2").code()).isEqualTo(ExitCode.USAGE.number());

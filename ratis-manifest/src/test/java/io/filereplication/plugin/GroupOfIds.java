@@ -2,11 +2,13 @@ package io.filereplication.plugin;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.membership.GroupMembers;
 import io.filereplication.time.Scheduler;
 import java.util.BitSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import org.apache.ratis.protocol.RaftPeer;
@@ -25,6 +27,16 @@ public abstract class GroupOfIds implements MemberChange.Group {
 
     public final MemberChange change(Scheduler time) {
         return new MemberChange(this, time);
+    }
+
+    @Override
+    public List<RaftPeer> named(MemberName name) {
+        return List.of();
+    }
+
+    @Override
+    public Optional<FilePath> failedFile() {
+        return Optional.empty();
     }
 
     @Override

@@ -3,14 +3,17 @@ package io.filereplication.plugin;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.NodeId;
+import io.filereplication.ids.MemberName;
 import io.filereplication.log.NodeLog;
 import io.filereplication.membership.GroupMembers;
 import io.filereplication.membership.JoinHandler;
 import io.filereplication.status.JoinReply;
+import io.filereplication.status.JoinRequest;
 import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -23,6 +26,7 @@ final class JoinHandlerTest {
     private final ManualScheduler time = new ManualScheduler();
     private final MemberChangeTest.FakeGroup group = new MemberChangeTest.FakeGroup();
     private boolean provesTheSecret = true;
+    private boolean othersReply;
     private final JoinHandler admission =
             new JoinHandler(new Group(), JoinHandler.GONE, time, NodeLog.of(NodeId.of("n1"), null, time));
 
@@ -33,6 +37,16 @@ final class JoinHandlerTest {
         }
 
         @Override
+        public List<RaftPeer> named(MemberName name) {
+            return group.named(name);
+        }
+
+        @Override
+        public Optional<String> runningAt(RaftPeer member) {
+            return othersReply ? Optional.of(member.getAddress()) : Optional.empty();
+        }
+
+        @Override
         public void prove(RaftPeer joining) throws IOException {
             if (!provesTheSecret) {
                 throw new IOException(joining.getId() + " has another secret");
@@ -40,9 +54,10 @@ final class JoinHandlerTest {
         }
 
         @Override
-        public List<RaftPeer> addInPlace(RaftPeer joining, Duration timeout, Consumer<String> waiting)
+        public List<RaftPeer> addInPlace(
+                RaftPeer joining, List<RaftPeer> replaced, Duration timeout, Consumer<String> waiting)
                 throws IOException, InterruptedException {
-            return new MemberChange(group, time).whileWaiting(waiting).addInPlace(joining, timeout);
+            return new MemberChange(group, time).whileWaiting(waiting).addInPlace(joining, replaced, timeout);
         }
     }
 
@@ -67,9 +82,44 @@ final class JoinHandlerTest {
     }
 
     private JoinReply handle(RaftPeer joining) {
-        admission.handle(joining);
+        return handle(new JoinRequest(joining, null));
+    }
+
+    private JoinReply handle(JoinRequest request) {
+        admission.handle(request);
         time.runAll();
-        return admission.handle(joining);
+        return admission.handle(request);
+    }
+
+    private static JoinRequest asN3(String id, String host) {
+        return new JoinRequest(peer(id, host), new MemberName("n3"));
+    }
+
+    @Test
+    void aNodeAtAnotherAddressReplacesTheSilentMemberOfItsName() {
+        handle(asN3("n3-k4xwz", "second"));
+        assertThat(voters()).containsExactly("n1", "n2", "n3-k4xwz");
+
+        handle(asN3("n3-7bqtd", "third"));
+        assertThat(voters()).containsExactly("n1", "n2", "n3-7bqtd");
+    }
+
+    @Test
+    void aMemberThatRepliesInTheLastSecondKeepsItsPlace() {
+        time.schedule(JoinHandler.GONE.minusMillis(1), () -> othersReply = true);
+
+        assertThat(handle(asN3("n3-k4xwz", "second")).state())
+                .contains("n3 has the same name, and still runs at n3:6001");
+        assertThat(voters()).containsExactly("n1", "n2", "n3");
+    }
+
+    @Test
+    void aRemovedMachineThatJoinsAgainEvictsNobody() {
+        handle(asN3("n3-k4xwz", "second"));
+
+        handle(peer("n3", "n3"));
+
+        assertThat(voters()).containsExactly("n1", "n2", "n3-k4xwz", "n3");
     }
 
     @Test
@@ -108,15 +158,19 @@ final class JoinHandlerTest {
 
     @Test
     void aMemberKeepsItsPlaceForAWhileAndIfItComesBack() {
-        admission.handle(peer("n3-new", "n3"));
+        admission.handle(new JoinRequest(peer("n3-new", "n3"), null));
         time.schedule(JoinHandler.GONE.minusMillis(1), () -> {
             assertThat(voters()).containsExactly("n1", "n2", "n3");
-            assertThat(admission.handle(peer("n3-new", "n3")).state()).contains("removes [n3]");
+            assertThat(admission
+                            .handle(new JoinRequest(peer("n3-new", "n3"), null))
+                            .state())
+                    .contains("replaces [n3]");
             group.responds = false;
         });
         time.runAll();
 
-        assertThat(admission.handle(peer("n3-new", "n3")).state()).contains("n3-new does not answer");
+        assertThat(admission.handle(new JoinRequest(peer("n3-new", "n3"), null)).state())
+                .contains("n3-new does not answer");
         assertThat(voters()).containsExactly("n1", "n2", "n3");
     }
 
@@ -170,9 +224,10 @@ final class JoinHandlerTest {
 
     @Test
     void aSecondNodeWaitsForTheFirst() {
-        admission.handle(peer("n4", "n4"));
+        admission.handle(new JoinRequest(peer("n4", "n4"), null));
 
-        assertThat(admission.handle(peer("n5", "n5"))).isEqualTo(new JoinReply("it adds n4 first", true));
+        assertThat(admission.handle(new JoinRequest(peer("n5", "n5"), null)))
+                .isEqualTo(new JoinReply("it adds n4 first", true));
 
         time.runAll();
         handle(peer("n5", "n5"));

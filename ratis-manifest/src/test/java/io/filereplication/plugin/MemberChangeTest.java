@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.ids.MemberName;
 import io.filereplication.membership.GroupMembers;
 import io.filereplication.node.control.Advice;
 import io.filereplication.plugin.MemberChangeException.Kind;
@@ -83,6 +84,16 @@ final class MemberChangeTest {
         @Override
         public boolean hasLeader() {
             return hasLeader;
+        }
+
+        @Override
+        public List<RaftPeer> named(MemberName name) {
+            return name.among(members.all(), List.of());
+        }
+
+        @Override
+        public Optional<FilePath> failedFile() {
+            return Optional.empty();
         }
 
         @Override

@@ -81,7 +81,7 @@ public final class MemberCommand {
             description =
                     "Removes a member, whether or not it is running. If the node has --join, it joins again at its next start.")
     public static final class Remove extends Change {
-        @Parameters(paramLabel = "ID", description = "The member.")
+        @Parameters(paramLabel = "ID", description = "The member's exact id, as 'status' shows it.")
         private String member = "";
 
         public Remove(Streams streams) {
@@ -97,7 +97,10 @@ public final class MemberCommand {
             return run(
                     RequestProto.newBuilder().setRemoveMember(leave),
                     finding -> {},
-                    totals -> "The group continues without " + member + voters(totals));
+                    totals -> (totals.getOrDefault("removed", 1L) == 0
+                                    ? "Nothing was removed"
+                                    : "The group continues without " + member)
+                            + voters(totals));
         }
     }
 

@@ -33,8 +33,16 @@ record MembershipRequest(ReplicatedGroup group, Conversation conversation) {
 
     DoneProto remove(LeaveProto request) throws IOException, InterruptedException {
         RaftPeerId leaving = RaftPeerId.valueOf(request.getId());
-        return execute(
+        List<String> members = group.members().here().members().stream()
+                .map(member -> member.id().value())
+                .toList();
+        DoneProto done = execute(
                 change -> change.remove(leaving, Duration.ofMillis(request.getWaitMillis())), request.getForce());
+        if (members.contains(request.getId())) {
+            return done.toBuilder().putTotals("removed", 1).build();
+        }
+        conversation.notice(leaving + " is not a member. The members are " + String.join(", ", members));
+        return done.toBuilder().putTotals("removed", 0).build();
     }
 
     /** Returns the voters after the change. */

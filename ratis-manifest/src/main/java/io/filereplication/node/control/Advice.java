@@ -24,9 +24,10 @@ public final class Advice {
     }
 
     private static String withCommands(String sentence) {
-        return sentence.replace("(setJoining)", "(--join)")
+        return sentence.replace("(node.join, or setJoining with setPeer)", "(--join)")
                 .replace("(changeMembers().add)", "('member add')")
                 .replace("(changeMembers().remove)", "('member remove')")
+                .replace("(changeMembers().force().remove)", "('member remove --force')")
                 .replace("(changeMembers)", "('member add' or 'member remove')")
                 .replace("(runCatchUp)", "('catch-up')")
                 .replace("acceptManifestAsync", "'verify --accept'");
