@@ -15,8 +15,9 @@
   <properties>
     <maven.deploy.skip>true</maven.deploy.skip>
     <maven.install.skip>true</maven.install.skip>
-    <!-- Release 0.7.0, from which the upgrade tests start. docs/internals/releases.md says why it is not the newest. -->
+    <!-- The upgrade tests start from release 0.7.0 and from the newest release. docs/internals/releases.md says why. -->
     <released.commit>cf607b22</released.commit>
+    <newest.commit>cd939362</newest.commit>
   </properties>
 
   <dependencies>
@@ -167,6 +168,7 @@
         <configuration>
           <systemPropertyVariables>
             <released.commit>${released.commit}</released.commit>
+            <newest.commit>${newest.commit}</newest.commit>
           </systemPropertyVariables>
         </configuration>
         <executions>

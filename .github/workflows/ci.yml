@@ -26,7 +26,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # RollingUpgradeIT builds the commit of an earlier release.
+          fetch-depth: 0 # RollingUpgradeIT builds the commits of earlier releases.
           persist-credentials: false
 
       - uses: actions/setup-java@v5

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import io.filereplication.cluster.Commands;
+import io.filereplication.disk.Trees;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -13,14 +14,17 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.DisabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * Short rolling upgrades from the release in {@code released.commit}, which this test builds from the clone's history.
+ * Short rolling upgrades from the releases in {@code released.commit} and {@code newest.commit}, which this test builds
+ * from the clone's history.
  */
 @Tag("slow")
 @DisabledOnOs(OS.WINDOWS)
@@ -36,9 +40,18 @@ class RollingUpgradeIT {
     private final List<String> deleted = new ArrayList<>();
     private Commands commands;
 
-    @Test
-    void theNodesOfAReleaseAreUpgradedInTurnAndOneGoesBack() throws Exception {
-        Path released = build(releasedCommit());
+    static Stream<String> releases() {
+        return Stream.of("released.commit", "newest.commit")
+                .map(key ->
+                        Objects.requireNonNull(System.getProperty(key), key + " is not set. Run this test with Maven"))
+                .distinct();
+    }
+
+    /** The cluster has a past: the settings list n1, but that machine has lost its disk, and has a generated id. */
+    @ParameterizedTest
+    @MethodSource("releases")
+    void theNodesOfAReleaseAreUpgradedInTurnAndGoBack(String commit) throws Exception {
+        Path released = build(commit);
         try (Commands running = new Commands(home)) {
             commands = running;
             Path present = commands.use(released);
@@ -47,14 +60,20 @@ class RollingUpgradeIT {
             }
             commands.awaitWell("n1");
             putOnEach("released");
+            replaceTheDisk("n1");
+            List<String> members = members();
 
             commands.use(present);
             for (String node : NODES) {
                 restart(node, "upgraded-" + node);
             }
-            commands.use(released);
-            restart("n1", "back");
+            assertThat(members()).containsExactlyInAnyOrderElementsOf(members);
 
+            commands.use(released);
+            for (String node : NODES) {
+                restart(node, "back-" + node);
+            }
+            assertThat(members()).containsExactlyInAnyOrderElementsOf(members);
             for (String node : NODES) {
                 assertHasExactlyTheFiles(node);
             }
@@ -62,9 +81,10 @@ class RollingUpgradeIT {
     }
 
     /** In the end, each build also starts from the directories of the other one. */
-    @Test
-    void groupsMoveAndAreDeletedBetweenServersOfAReleaseAndOfThisBuild() throws Exception {
-        Path released = build(releasedCommit());
+    @ParameterizedTest
+    @MethodSource("releases")
+    void groupsMoveAndAreDeletedBetweenServersOfAReleaseAndOfThisBuild(String commit) throws Exception {
+        Path released = build(commit);
         Path present = Commands.archivedJar();
         try (Commands running = new Commands(home)) {
             GroupHosts hosts = new GroupHosts(running);
@@ -138,11 +158,6 @@ class RollingUpgradeIT {
         hosts.deleteFiles("shared", "n2", "n1");
     }
 
-    private static String releasedCommit() {
-        return Objects.requireNonNull(
-                System.getProperty("released.commit"), "released.commit is not set. Run this test with Maven");
-    }
-
     private Path build(String commit) throws Exception {
         assumeTrue(succeeds("command -v git && command -v mvn"), "git or mvn is not on the PATH");
         assumeTrue(succeeds("git -C .. cat-file -e " + commit + ":pom.xml"), "the clone lacks the commit " + commit);
@@ -171,9 +186,45 @@ class RollingUpgradeIT {
         return home.resolve("shell.out");
     }
 
-    /** Frequent snapshots make each build start from a snapshot of the other. */
+    /**
+     * All nodes have the same settings, and find themselves in the list by their host names. Frequent snapshots make
+     * each build start from a snapshot of the other.
+     */
     private void start(String node) throws IOException {
-        commands.startAmong(NODES, node, "-D", "raft.server.snapshot.auto.trigger.threshold=5");
+        List<String> command = new ArrayList<>(List.of("env", "HOSTNAME=" + node));
+        command.addAll(commands.command(List.of("node", "--join", "--http", "off")));
+        command.addAll(List.of(
+                "--dir", Files.createDirectories(commands.directory(node)).toString()));
+        command.addAll(List.of("--secrets", home.resolve("secret").toString()));
+        command.addAll(List.of("-D", "raft.server.snapshot.auto.trigger.threshold=5"));
+        NODES.forEach(peer -> command.addAll(List.of("--peer", commands.peer(peer))));
+        commands.launch(node, command);
+    }
+
+    /** Takes about 30 s, after which the node's new id replaces the old one. */
+    private void replaceTheDisk(String node) throws Exception {
+        commands.stop(node);
+        Trees.delete(commands.directory(node).resolve("raft"));
+        Trees.delete(commands.directory(node).resolve("files"));
+        start(node);
+        commands.await(node + " has a new id", () -> !members().contains(node));
+        commands.awaitWell(node);
+        assertThat(members()).hasSameSizeAs(NODES).anyMatch(id -> id.startsWith(node + "-"));
+    }
+
+    /** The ids of the members, according to n2. */
+    private List<String> members() throws Exception {
+        return commands
+                .on("n2", "status", "--json")
+                .succeeds()
+                .json()
+                .get(0)
+                .get("members")
+                .getListValue()
+                .getValuesList()
+                .stream()
+                .map(member -> member.getStructValue().getFieldsOrThrow("id").getStringValue())
+                .toList();
     }
 
     /** Restarts a node with the jar in use. Meanwhile each other node puts a file, and deletes an older one. */
