@@ -7,6 +7,7 @@
 # n2 has also deleted a group that it shared with n1, and still serves its files.
 # Two groups have moved from n3 to n2. n1 and n3 have both deleted a group. n3 has deleted a group whose id n1 has used again.
 # Another group with a reused id has moved from n1 to n3, which has renamed the storage root and the log of the earlier group.
+# n1 has the witnesses of a group that has never reached n2 and n3. n2 is in the first replay of a file group that it joins.
 set -euo pipefail
 trap 'echo "Line $LINENO failed: $BASH_COMMAND" >&2' ERR
 jar=$(realpath "$1") archive=$(realpath -m "$2")
@@ -15,7 +16,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 
-java -Dorg.slf4j.simpleLogger.defaultLogLevel=error -cp "$jar" "$source" "$work"
+java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dorg.slf4j.simpleLogger.defaultLogLevel=error -cp "$jar" "$source" "$work"
 
 for node in n1 n2 n3; do
     for lock in $node/raft/*/in_use.lock; do printf 1@%s $node > "$lock"; done # in place of this machine's name
@@ -26,17 +27,19 @@ for node in n1 n2 n3; do
     [ -n "$(find $node -maxdepth 1 -name 'group-*')" ]
     [ "$(find $node/raft -path '*/sm/snapshot.*' -printf '%h\n' | sort -u | wc -l)" -ge 2 ]
 done
-[ "$(find n?/groups -name further.txt | wc -l)" = 13 ]
+[ "$(find n?/groups -name further.txt | wc -l)" = 14 ]
 [ -n "$(find n3/groups -path '*/files/earlier.txt')" ]
 [ -n "$(find n3/groups -path '*/files-earlier-*/earlier.txt')" ]
 [ "$(find n3/raft -maxdepth 1 -name '*-earlier-*' | wc -l)" = 1 ]
-for key in history= left=true 'last\.' 'change\.'; do grep -q "^$key" n3/raft/*.members; done
-[ "$(find n2/raft -name file-group | wc -l)" = 5 ]
-[ "$(grep -l state=SERVING n2/raft/*.members | wc -l)" = 4 ]
+for key in history= left=true 'last\.' 'change\.' 'removal\.'; do grep -q "^$key" n3/raft/*.members; done
+grep -q '^witness\.' n1/raft/*.members
+[ "$(find n2/raft -name replaying -size +0 | wc -l)" = 1 ]
+[ "$(find n2/raft -name file-group | wc -l)" = 6 ]
+[ "$(grep -l state=SERVING n2/raft/*.members | wc -l)" = 5 ]
 [ "$(grep -l state=UNUSED n2/raft/*.members | wc -l)" = 1 ]
 [ "$(grep -l state=UNUSED n3/raft/*.members | wc -l)" = 4 ]
 [ "$(find n3/raft -maxdepth 1 -name '*.removed' | wc -l)" = 5 ]
-[ "$(find n2/raft -maxdepth 1 -name '*.joined' | wc -l)" = 2 ]
+[ "$(find n2/raft -maxdepth 1 -name '*.joined' | wc -l)" = 3 ]
 [ -z "$(grep -rlF "$work" n1 n2 n3)" ] # no path of this machine
 tar --create --sparse --format=posix --owner=0 --group=0 --numeric-owner n1 n2 n3 | gzip -9 > "$archive"
 ls -l "$archive"

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Writes the directories of three nodes with a released command-line jar, for StoredDataTest. docs/internals/releases.md has the command.
+# Writes the directories of four nodes with a released command-line jar, for StoredDataTest. docs/internals/releases.md has the command.
 #   write-stored-data.sh JAR ARCHIVE
 # The archive has published, replaced, deleted, foreign and half received files, a file that was never registered, several writer
 # sessions, two snapshots with their lists, an open log segment, a node that made its own id, S3 objects and markers, a completed
 # and an unfinished multipart upload, a backup, a backup of a prefix, a trash, a put from a stream that was being forwarded,
-# the ids of the storage roots, and published files with a second name in kept/.
+# the ids of the storage roots, and published files with a second name in kept/. A fourth node waits to be added, and has only the marker
+# of a first replay.
 # Needs gcc and curl.
 set -euo pipefail
 trap 'echo "Line $LINENO failed: $BASH_COMMAND" >&2' ERR
@@ -34,12 +35,11 @@ time_t time(time_t *seconds) { /* for curl's signatures */
 C
 gcc -shared -fPIC "-DAHEAD=$(($(date -d 2100-01-01 +%s) - $(date +%s)))L" -o clock.so clock.c -ldl
 
-# Addresses that nothing else uses, because the Raft log contains them. All of 127.0.0.0/8 is loopback on Linux.
-peers=(--peer n1=127.0.41.1:22301:22302 --peer n2=127.0.41.2:22301:22302 --peer n3=127.0.41.3:22301:22302)
 declare -A pids
 trap 'kill -9 "${pids[@]}" 2> /dev/null || true; rm -rf "$work"' EXIT
 
 fr() { java -jar "$jar" "$@"; }
+# The nodes have addresses that nothing else uses, because the Raft log contains them. All of 127.0.0.0/8 is loopback on Linux.
 start() { # NODE OPTION...
     local node=$1
     shift
@@ -85,11 +85,21 @@ part() { echo "<Part><PartNumber>$1</PartNumber><ETag>$(md5sum | cut -c-32)</ETa
 is_well() { fr status --check --timeout 10s --dir "$1" > /dev/null 2>&1; }
 large() { yes "$1" | head -c "$2" > large || true; } # compresses well, but has no two equal chunks of 1 MiB
 
-mkdir n1 n2 n3
+mkdir n1 n2 n3 n4
 fr secret generate n1/secret
 fr secret generate --s3 n1/s3-keys
 cp -p n1/secret n1/s3-keys n2
 cp -p n1/secret n1/s3-keys n3
+cp -p n1/secret n1/s3-keys n4
+
+# n4 lists only itself, and loses its power while it waits to be added.
+peers=(--peer n4=127.0.41.4:22301:22302)
+start n4
+is_waiting() { fr status --local --dir n4 > /dev/null 2>&1 && [ -n "$(find n4/raft -name replaying)" ]; }
+until_true is_waiting
+end KILL n4
+
+peers=(--peer n1=127.0.41.1:22301:22302 --peer n2=127.0.41.2:22301:22302 --peer n3=127.0.41.3:22301:22302)
 for node in n1 n2 n3; do start $node; done
 until_true is_well n1
 
@@ -175,9 +185,11 @@ end KILL n1
 exec 3>&-
 wait $putting && exit 1
 
-for node in n1 n2 n3; do
+for node in n1 n2 n3 n4; do
     rm -f $node/control.socket
     for lock in $node/raft/*/in_use.lock; do printf 1@%s $node > "$lock"; done # in place of this machine's name
+done
+for node in n1 n2 n3; do
     find $node/raft -path '*/sm/snapshot.*_*' ! -name '*.md5' | wc -l | grep -qx '[23]' # a third one stays until the next log entry
     [ -n "$(find $node/raft -path '*/.filereplication/lists/*')" ]
     [ -n "$(find $node/raft -name 'log_inprogress_*')" ]
@@ -194,8 +206,8 @@ grep -q deleted/small deleted.json
 [ -s replaced.json ]
 [ -n "$(find n1/files -path '*/s3/parts/*' -type f)" ]
 [ -n "$(find n1/files -name log-position)" ]
-[ -z "$(grep -rlF "$work" n1 n2 n3 backups ./*.json)" ] # no path of this machine
+[ -z "$(grep -rlF "$work" n1 n2 n3 n4 backups ./*.json)" ] # no path of this machine
 [ -n "$(find n3/files/.filereplication/partial -size +1000k)" ]
-find n1 n2 n3 -type f -printf '%s %p\n'
-tar --create --sparse --format=posix --owner=0 --group=0 --numeric-owner n1 n2 n3 backups {registered,deleted,replaced}.json | gzip -9 > "$archive"
+find n1 n2 n3 n4 -type f -printf '%s %p\n'
+tar --create --sparse --format=posix --owner=0 --group=0 --numeric-owner n1 n2 n3 n4 backups {registered,deleted,replaced}.json | gzip -9 > "$archive"
 ls -l "$archive"

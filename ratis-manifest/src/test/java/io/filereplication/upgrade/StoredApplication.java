@@ -27,6 +27,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
@@ -44,6 +45,7 @@ import org.apache.ratis.statemachine.TransactionContext;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
 import org.apache.ratis.statemachine.impl.SingleFileSnapshotInfo;
+import org.apache.ratis.util.CodeInjectionForTesting;
 import org.apache.ratis.util.TimeDuration;
 
 /**
@@ -80,6 +82,10 @@ final class StoredApplication implements AutoCloseable {
     static final RaftGroupId REUSED = RaftGroupId.valueOf(new UUID(41, 9));
     /** Since 0.8.0: like {@link #REUSED}, but the new group has moved to n3, which has renamed the earlier files. */
     static final RaftGroupId WITH_EARLIER_FILES = RaftGroupId.valueOf(new UUID(41, 10));
+    /** Since cd939362: a group of all three servers that only n1 has got. None of the others is a certain witness. */
+    static final RaftGroupId UNREACHED = RaftGroupId.valueOf(new UUID(41, 11));
+    /** Since cd939362: n2 has joined this group of n1, and has received only the first entries of the files' log. */
+    static final RaftGroupId REPLAYING = RaftGroupId.valueOf(new UUID(41, 12));
 
     static final String LARGE = "a large file\n".repeat(200_000);
     static final Attributes HOT = Attributes.of(Map.of("tier", "hot"));
@@ -92,6 +98,11 @@ final class StoredApplication implements AutoCloseable {
 
     /** Starts the server {@code id}, whose directory is below {@code home}. */
     StoredApplication(Path home, String id) throws Exception {
+        this(home, id, Map.of());
+    }
+
+    private StoredApplication(Path home, String id, Map<String, String> settings) throws Exception {
+        settings.forEach(properties::set);
         properties.set(
                 "raft.server.storage.dir", home.resolve(id).resolve("raft").toString());
         properties.set("raft.grpc.server.host", host(id));
@@ -134,7 +145,8 @@ final class StoredApplication implements AutoCloseable {
     private static void write(Path home) throws Exception {
         List<StoredApplication> all = new ArrayList<>();
         for (String id : IDS) {
-            all.add(new StoredApplication(home, id));
+            // Each request has one log entry, so that a replay can be interrupted.
+            all.add(new StoredApplication(home, id, Map.of("raft.server.log.appender.buffer.element-limit", "1")));
         }
         all.get(0).addGroupWithFile(FURTHER);
         all.get(1).addGroupWithFile(DELETED);
@@ -167,6 +179,35 @@ final class StoredApplication implements AutoCloseable {
             await("the trash of " + id, () -> trashed(home.resolve(id)) >= 2);
         }
         all.get(1).awaitSetAside(DELETED);
+
+        all.get(0).addGroup(UNREACHED, IDS);
+        Path record = all.get(0).inRaftDirectory(UNREACHED, ".members");
+        await(
+                "the witnesses",
+                () -> Files.exists(record) && Files.readString(record).contains("witnesses=true"));
+        interruptReplay(all.get(0), all.get(1));
+    }
+
+    private static void interruptReplay(StoredApplication n1, StoredApplication n2) throws Exception {
+        // Otherwise the new group would send a snapshot in place of the missing entries.
+        n1.server.server().getProperties().set("raft.server.snapshot.auto.trigger.enabled", "false");
+        RaftGroupId files = n1.addGroupWithFile(REPLAYING);
+        CodeInjectionForTesting.put("RaftServerImpl.appendEntries", (self, leader, arguments) -> {
+            var request = (AppendEntriesRequestProto) arguments[1];
+            if (request.getServerRequest().getRaftGroupId().getId().equals(files.toByteString())
+                    && request.getEntriesList().stream().anyMatch(entry -> entry.getIndex() == 1)) {
+                // Ratis itself rejects the entries after this gap.
+                throw new IllegalStateException("This entry is dropped on purpose");
+            }
+            return true;
+        });
+        n2.addGroup(REPLAYING, List.of());
+        n1.setVoters(RaftGroup.valueOf(REPLAYING, n1.peer()), n1.peer(), n2.peer());
+        Path marker = n2.inRaftDirectory(REPLAYING, "/current/replaying");
+        await("the index in " + marker, () -> Files.exists(marker) && Files.size(marker) > 0);
+        await(
+                "the first entry",
+                () -> n2.server.server().getDivision(files).getRaftLog().getFlushIndex() >= 0);
     }
 
     private static void leaveGroups(StoredApplication n1, StoredApplication n2, StoredApplication n3) throws Exception {
@@ -196,9 +237,14 @@ final class StoredApplication implements AutoCloseable {
     }
 
     private void awaitSetAside(RaftGroupId group) throws Exception {
-        UUID ofFiles = UUID.nameUUIDFromBytes(("files beside " + group.getUuid()).getBytes(UTF_8));
-        Path log = Path.of(properties.get("raft.server.storage.dir"), ofFiles + ".removed");
+        Path log = inRaftDirectory(group, ".removed");
         await(log.toString(), () -> Files.exists(log));
+    }
+
+    /** The path that consists of the id of the file group beside {@code group}, and this suffix. */
+    Path inRaftDirectory(RaftGroupId group, String suffix) {
+        UUID ofFiles = UUID.nameUUIDFromBytes(("files beside " + group.getUuid()).getBytes(UTF_8));
+        return Path.of(properties.get("raft.server.storage.dir"), ofFiles + suffix);
     }
 
     private static void await(String subject, Callable<Boolean> condition) throws Exception {
@@ -231,7 +277,7 @@ final class StoredApplication implements AutoCloseable {
         return server.group(group).id();
     }
 
-    private void putFurtherFile(RaftGroupId group) throws Exception {
+    void putFurtherFile(RaftGroupId group) throws Exception {
         files(group).put(FilePath.of("further.txt"), source("a further file"), Attributes.NONE);
         files(group).awaitLocal(FilePath.of("further.txt"), TIMEOUT).get();
     }
@@ -244,17 +290,23 @@ final class StoredApplication implements AutoCloseable {
 
     /** Moves a group whose only member is this server. Does not wait for the files. */
     void move(RaftGroupId group, StoredApplication target) throws IOException {
-        RaftPeer from = GROUP.getPeer(server.server().getId());
-        RaftPeer to = GROUP.getPeer(target.server.server().getId());
         target.addGroup(group, List.of());
-        try (RaftClient client = client(RaftGroup.valueOf(group, from, to))) {
-            for (List<RaftPeer> voters : List.of(List.of(from, to), List.of(to))) {
-                if (!client.admin().setConfiguration(voters).isSuccess()) {
-                    throw new IOException(group + " has not got the voters " + voters);
-                }
+        RaftGroup both = RaftGroup.valueOf(group, peer(), target.peer());
+        setVoters(both, peer(), target.peer());
+        setVoters(both, target.peer());
+        deleteGroup(group);
+    }
+
+    private void setVoters(RaftGroup group, RaftPeer... voters) throws IOException {
+        try (RaftClient client = client(group)) {
+            if (!client.admin().setConfiguration(voters).isSuccess()) {
+                throw new IOException(group + " has not got the voters " + List.of(voters));
             }
         }
-        deleteGroup(group);
+    }
+
+    private RaftPeer peer() {
+        return GROUP.getPeer(server.server().getId());
     }
 
     void deleteFiles(RaftGroupId group) throws Exception {

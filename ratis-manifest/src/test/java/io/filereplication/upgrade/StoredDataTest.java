@@ -76,6 +76,10 @@ class StoredDataTest {
     private static final Pattern BEFORE_MOVED_GROUPS = Pattern.compile("application-0\\.[456]\\.");
 
     private static final Pattern BEFORE_STORED_HISTORIES = Pattern.compile("application-0\\.[4567]\\.");
+
+    /** These archives have no witnesses, and no marker of a first replay. */
+    private static final Pattern BEFORE_FIRST_REPLAY = Pattern.compile("[a-z]+-0\\.([1-7]\\.|8\\.0-1e9679e0)");
+
     /** The state of the completed upload, that of the unfinished one, and its part. */
     private static final int HIDDEN_FILES = 3;
 
@@ -133,6 +137,10 @@ class StoredDataTest {
 
     static List<Path> applicationsWithStoredHistories() throws Exception {
         return applicationsExcept(BEFORE_STORED_HISTORIES);
+    }
+
+    static List<Path> applicationsWithAFirstReplay() throws Exception {
+        return applicationsExcept(BEFORE_FIRST_REPLAY);
     }
 
     private static List<Path> applicationsExcept(Pattern older) throws Exception {
@@ -202,6 +210,33 @@ class StoredDataTest {
             }
         }
         assertThat(keys).contains("history", "confirmed", "left", "last.n2").anyMatch(key -> key.startsWith("change."));
+        if (hasFirstReplay(archive)) {
+            assertThat(keys).contains("witnesses", "witness.0.n3").anyMatch(key -> key.startsWith("removal."));
+        }
+    }
+
+    private static boolean hasFirstReplay(Path archive) {
+        return !BEFORE_FIRST_REPLAY.matcher(archive.getFileName().toString()).lookingAt();
+    }
+
+    @ParameterizedTest
+    @MethodSource("applicationsWithAFirstReplay")
+    void anInterruptedReplayEndsAndAGroupReachesItsOtherFounders(Path archive) throws Exception {
+        unpack(archive);
+        try (StoredApplication n2 = new StoredApplication(home, "n2")) {
+            Path marker = n2.inRaftDirectory(StoredApplication.REPLAYING, "/current/replaying");
+            assertThat(marker).content().matches("[1-9][0-9]*");
+            try (StoredApplication n1 = new StoredApplication(home, "n1");
+                    StoredApplication n3 = new StoredApplication(home, "n3")) {
+                assertHasFurtherFile(n2, "n2", StoredApplication.REPLAYING);
+                await("the replay has ended").atMost(TIMEOUT).until(() -> Files.notExists(marker));
+
+                n2.addGroup(StoredApplication.UNREACHED, NODES);
+                n3.addGroup(StoredApplication.UNREACHED, NODES);
+                n1.putFurtherFile(StoredApplication.UNREACHED);
+                assertHasFurtherFile(n3, "n3", StoredApplication.UNREACHED);
+            }
+        }
     }
 
     @ParameterizedTest
@@ -404,6 +439,34 @@ class StoredDataTest {
                 theObjectsAreRead();
                 theUploadIsCompleted();
             }
+            if (hasFirstReplay(archive)) {
+                theWaitingNodeIsAdded();
+            }
+        }
+    }
+
+    /** n4 has an empty log with the marker of a first replay. */
+    private void theWaitingNodeIsAdded() throws Exception {
+        String peer = "n4=127.0.41.4:22301:22302";
+        Path marker = RaftDirectory.list(home.resolve("n4/raft"), "*-*").get(0).resolve("current/replaying");
+        assertThat(marker).isEmptyFile();
+        Map<String, String> settings = Map.of(
+                NodeKeys.MACHINE,
+                "n4",
+                NodeKeys.JOIN,
+                "true",
+                NodeKeys.PEERS,
+                peer,
+                NodeKeys.HTTP,
+                ProcessSettings.OFF);
+        RunningNode n4 = RunningNode.start(ProcessSettings.of(home.resolve("n4"), settings));
+        try (n4) {
+            Said.run("", List.of("member", "add", "--dir", home.resolve("n1").toString(), peer))
+                    .succeeds();
+
+            json("n4", "catch-up", "--wait", TIMEOUT.toSeconds() + "s");
+            assertThat(home.resolve("n4/files/last.txt")).hasContent("the last entry");
+            await("the replay has ended").atMost(TIMEOUT).until(() -> Files.notExists(marker));
         }
     }
 
