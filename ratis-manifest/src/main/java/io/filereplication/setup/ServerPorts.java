@@ -8,8 +8,10 @@ import java.net.InetSocketAddress;
 import java.net.NetworkInterface;
 import java.net.ServerSocket;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
@@ -29,6 +31,10 @@ import org.jspecify.annotations.Nullable;
 public final class ServerPorts {
     /** The setting that says that the network is trusted. */
     public static final String INSECURE_NETWORK_KEY = "file.replication.insecure.network";
+
+    /** The settings for the host to listen at, as messages name them. */
+    static final String LISTEN_SETTINGS = "node.listen (with setPeer: " + GrpcConfigKeys.Server.HOST_KEY + " and "
+            + NettyConfigKeys.DataStream.HOST_KEY + ")";
 
     private ServerPorts() {}
 
@@ -52,6 +58,30 @@ public final class ServerPorts {
                 .setDataStreamAddress(
                         listening(peer.getDataStreamAddress(), streamHost, NettyConfigKeys.DataStream.port(properties)))
                 .build();
+    }
+
+    /**
+     * Like {@link #listening(RaftPeer, RaftProperties)}, but returns every interface if the name of this machine
+     * resolves to loopback while one of {@code members} is elsewhere. If the user has chosen loopback, or the ports
+     * would have no TLS, the addresses stay, and {@code warnings} gets the cause. Blocks while it resolves host names.
+     */
+    public static RaftPeer reachable(
+            RaftPeer self,
+            Collection<RaftPeer> members,
+            RaftProperties properties,
+            boolean isNetworkTrusted,
+            Consumer<String> warnings)
+            throws IOException {
+        return new LoopbackCheck(NetUtils::createSocketAddr, warnings)
+                .reachable(listening(self, properties), members, properties, isNetworkTrusted);
+    }
+
+    /** Returns the IP address and the port that a server binds for {@code address}. */
+    public static String bound(String address) {
+        InetSocketAddress resolved = NetUtils.createSocketAddr(address);
+        return resolved.isUnresolved()
+                ? address
+                : listenAddress(NetUtil.toAddressString(resolved.getAddress()), resolved.getPort());
     }
 
     /**
@@ -214,10 +244,7 @@ public final class ServerPorts {
                     + (isOfThisMachine(wanted)
                             ? "Stop what uses the port, or choose another"
                             : "If other members reach this node through another machine or a container's host, set the "
-                                    + "address to listen at: node.listen of a stand-alone node, "
-                                    + GrpcConfigKeys.Server.HOST_KEY
-                                    + " and "
-                                    + NettyConfigKeys.DataStream.HOST_KEY + " of any other"));
+                                    + "address to listen at: " + LISTEN_SETTINGS));
         }
     }
 
