@@ -21,12 +21,13 @@ public final class NodeKeys {
             "node.id",
             "ID",
             "",
-            "This node's id. By default, it is the member in `node.peers` whose host, or else whose id, is the name of this machine.");
+            "A fixed id, with which this node cannot return by itself after a lost disk, so prefer `node.machine`.");
     public static final String MACHINE = setting(
             "node.machine",
             "NAME",
             "",
-            "The name of this machine, for a node without `node.id`. By default, it is the variable `HOSTNAME`, or else the host name.");
+            "The name of this machine. A node without `node.id` is the member in `node.peers` whose host, or else whose id, is this name."
+                    + " By default, it is the variable `HOSTNAME`, or else the host name.");
     public static final String PEERS = option(
             "node.peers",
             "ID=HOST:RAFT_PORT:DATA_PORT",
@@ -50,7 +51,8 @@ public final class NodeKeys {
             "HOST[:RAFT_PORT:DATA_PORT]",
             "",
             "The address to listen at, for example behind NAT or in a container; default: this node's address in"
-                    + " `node.peers`.");
+                    + " `node.peers`. If that is a name that [resolves to loopback](../SECURITY.md#a-host-name-that-resolves-to-loopback)"
+                    + " while another member is elsewhere, the default is `0.0.0.0`.");
     public static final String GROUP =
             option("node.group", "NAME", "files", "The group's UUID, or a name from which the UUID is derived.");
     public static final String CLUSTER =

@@ -93,6 +93,8 @@ public record NodeSettings(
     private static final Pattern BETWEEN_PEERS =
             Pattern.compile("(?<=:\\d{1,5}[" + SettingText.QUOTES + "]?)[,;" + SettingText.BLANKS + "]+");
 
+    private static final Pattern BLANK = Pattern.compile("[" + SettingText.BLANKS + "]");
+
     /**
      * Reads the settings from {@code values}. Relative paths are below {@code directory}. Ignores the keys of the HTTP
      * and S3 endpoints.
@@ -323,10 +325,10 @@ public record NodeSettings(
         Set<String> names = Identity.names(SettingText.plain(machine));
         RaftPeer listed = Identity.find(peers, names);
         if (listed == null) {
-            throw new SettingException("A node needs an id: set " + NodeKeys.ID
-                    + " in the settings. Without one, exactly one member in " + NodeKeys.PEERS
-                    + " must have the name of this machine, '" + String.join(", ", names)
-                    + "', as its host or id. " + NodeKeys.MACHINE + " and the variable HOSTNAME override this name");
+            throw new SettingException("This node cannot find itself in " + NodeKeys.PEERS
+                    + ", where exactly one member must have the name of this machine, '" + String.join(", ", names)
+                    + "', as its host or id: set " + NodeKeys.MACHINE + " to one of "
+                    + peers.stream().map(RaftPeer::getId).toList() + ", or add this machine to the list");
         }
         return PeerText.requireTwoPorts(listed);
     }
@@ -360,6 +362,13 @@ public record NodeSettings(
         }
         if (peers.isEmpty()) {
             throw new SettingException("A node needs the group's members: set " + NodeKeys.PEERS + " in the settings");
+        }
+        for (String id : peers.keySet()) {
+            if (BLANK.matcher(id).find()) {
+                warnings.accept(NodeKeys.PEERS + " has the id <" + id + ">, which contains a space. Spring reads a"
+                        + " no-break space in a properties file as '\u00c2 ', which becomes a part of the next id: type the"
+                        + " list again with plain spaces. If the group already has this id, it must stay as it is");
+            }
         }
         return new ArrayList<>(peers.values());
     }

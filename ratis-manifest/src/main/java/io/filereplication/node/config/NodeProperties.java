@@ -103,7 +103,9 @@ public final class NodeProperties {
 
     private static void add(
             Map<String, String> values, String typedKey, String value, String where, Consumer<String> warnings) {
-        String key = SettingText.trimmed(typedKey);
+        String trimmed = SettingText.trimmed(typedKey);
+        // Clusters run with misspelt keys of Ratis, and the intended value could prevent their start.
+        String key = ProcessSettings.KNOWN.isIgnored(trimmed) ? trimmed : ProcessSettings.KNOWN.canonical(trimmed);
         String plain = SettingText.plain(value);
         boolean hasComment = COMMENT.matcher(key.equals(NodeKeys.PEERS) ? value.replace(';', ',') : value)
                 .find();

@@ -69,7 +69,7 @@ public record ProcessSettings(
     /** Adds the options and commands of {@code fr} to the library's message, which names only keys. */
     public static CommandFailure withOptions(SettingException failure) {
         String sentence = Reasons.of(failure)
-                .replace(": set " + NodeKeys.ID, ": give --id, or set " + NodeKeys.ID)
+                .replace(": set " + NodeKeys.MACHINE, ": use -D or the settings file to set " + NodeKeys.MACHINE)
                 .replace(": set " + NodeKeys.PEERS, ": give --peer, or set " + NodeKeys.PEERS)
                 .replaceFirst(": add (.*) to " + Pattern.quote(NodeKeys.PEERS) + "$", ": add --peer $1")
                 .replace(NodeSettings.NEW_SECRET, "'secret generate'")

@@ -168,6 +168,22 @@ class NodePropertiesTest {
         }
     }
 
+    @Test
+    void theSpellingsOfSpringWorkButAKeyThatRatisIgnoredStaysIgnored() throws Exception {
+        String text = """
+                node.peers.0 = n1=h:1:2
+                node.peers[1] = n2=h:3:4
+                file.replication.bandwidth.in.perpeer = 5MB
+                raft.server.log.appender.buffer.byte.limit = 1GB
+                """;
+
+        assertThat(read(text, StandardCharsets.UTF_8))
+                .isEqualTo(Map.of(
+                        "node.peers", "n1=h:1:2\nn2=h:3:4",
+                        "file.replication.bandwidth.in.per-peer", "5MB",
+                        "raft.server.log.appender.buffer.byte.limit", "1GB"));
+    }
+
     /** The file that comes with the distribution: all settings of a node, most of them as comments. */
     @Test
     void theExampleHasEverySettingOfANodeAndNoOther() throws Exception {

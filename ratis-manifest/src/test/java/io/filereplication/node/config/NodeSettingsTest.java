@@ -12,6 +12,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -173,7 +174,7 @@ class NodeSettingsTest {
         Map<String, String> withoutPeers = values();
         withoutPeers.remove(NodeKeys.PEERS);
 
-        rejected("--id", withoutId);
+        rejected("-D or the settings file to set node.machine", withoutId);
         rejected("--peer", withoutPeers);
         rejected("--peer n9=", values(NodeKeys.ID, "n9"));
         rejected("node.peer", values("node.peer", "x"));
@@ -184,6 +185,39 @@ class NodeSettingsTest {
         rejected("node.tls.certificate", values("node.tls.key", "/dev/null"));
         rejected("node.tls is 'off': write secret", values("node.tls", "off"));
         rejected("needs no files", values("node.tls", "secret", "node.tls.key", "/dev/null"));
+    }
+
+    /** With {@code node.id}, the node would not return by itself after a lost disk. */
+    @ParameterizedTest
+    @ValueSource(strings = {"unlisted", "shared"})
+    void aMachineThatIsNotExactlyOneMemberIsAdvisedToSetItsName(String machine) throws Exception {
+        Map<String, String> values =
+                values(NodeKeys.ID, "", NodeKeys.MACHINE, machine, NodeKeys.PEERS, "n1=shared:1:2, n2=shared:3:4");
+
+        assertThatThrownBy(() -> read(DIR, values))
+                .hasMessageContainingAll("'" + machine + "'", "set node.machine to one of [n1, n2]")
+                .hasMessageNotContainingAny("node.id", "--id");
+
+        values.put(NodeKeys.MACHINE, "n2");
+        assertThat(read(DIR, values).self().getId()).hasToString("n2");
+    }
+
+    @Test
+    void anIdWithASpaceIsReported() throws Exception {
+        String typed = "n1=h:1:2,\u00a0n2=h:3:4";
+        read(DIR, values(NodeKeys.PEERS, typed), warnings::add);
+        assertThat(warnings).isEmpty();
+
+        String ofSpring = new String(typed.getBytes(StandardCharsets.UTF_8), StandardCharsets.ISO_8859_1);
+        read(DIR, values(NodeKeys.PEERS, ofSpring), warnings::add);
+
+        assertThat(warnings).singleElement().asString().contains("<\u00c2\u00a0n2>", "no-break space");
+    }
+
+    @Test
+    void aWrongKeyForTheMembersGetsNoAdviceAboutLines() {
+        rejected("write each member as ID=HOST", values("node.peers.n3", "host3.example:6001:6002"));
+        rejected("known are [node.cluster", values("node.peer", "n3=host3.example:6001:6002"));
     }
 
     @ParameterizedTest
