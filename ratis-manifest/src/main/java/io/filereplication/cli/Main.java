@@ -57,7 +57,7 @@ import picocli.CommandLine.ParseResult;
         description = "Runs and operates the nodes of a cluster that replicates files.",
         footerHeading = "%nExamples:%n",
         footer = {
-            "  fr node --dir n1 --id n1 --peer n1=127.0.0.1:6001:6002",
+            "  fr node --dir n1 -D node.machine=n1 --peer n1=127.0.0.1:6001:6002",
             "  fr put report.parquet reports/report.parquet --dir n1",
             "  fr status --dir n1 --watch"
         },

@@ -252,15 +252,16 @@ public final class FileReplicationNode implements AutoCloseable {
          * }</pre>
          *
          * <p>These settings serve every machine. Without {@code node.id}, the node is the member whose host, or else
-         * whose id, is the name of the machine. In a test, {@code node.machine} sets that name. With {@code node.join},
-         * the node bootstraps the group or {@linkplain #setJoining joins} it. If it also has no {@code node.id}, it
-         * takes a new id after the loss of its Raft log, and replaces its old id in the group 30 s later.
+         * whose id, is the name of the machine. {@code node.machine} overrides that name. With {@code node.join}, the
+         * node bootstraps the group or {@linkplain #setJoining joins} it. If it also has no {@code node.id}, it takes a
+         * new id after the loss of its Raft log, and replaces its old id in the group 30 s later.
          *
          * <p>By default, the directory has {@code files/}, {@code raft/}, the file {@code secret}, which you create,
          * and the socket for the commands of {@code fr}, which {@link FileReplicationNode#start()} opens. A node that
          * listens beyond loopback uses TLS from the secret. Keys that begin with {@code file.replication.} or
          * {@code raft.} work too. {@code node.http} and the keys of {@code node.s3} are rejected, because only
-         * {@code fr node} opens those endpoints.
+         * {@code fr node} opens those endpoints. The keys that Spring binds from a YAML list of members, or from an
+         * environment variable for a key with a dash, are accepted.
          *
          * <p>{@link #setSecrets} takes precedence over {@code node.secrets}. The other methods for which there is a key
          * cannot be combined with this one: {@link #setPeer}, {@link #setGroup}, {@link #setAddresses},
@@ -289,14 +290,15 @@ public final class FileReplicationNode implements AutoCloseable {
         /**
          * Sets this node's id and the addresses at which other members reach it: {@code address} for Raft and
          * {@code dataStreamAddress} for files. The node also listens there, unless {@code raft.grpc.server.host} and
-         * {@code .port}, or {@code raft.netty.dataStream.host} and {@code .port}, name other addresses.
+         * {@code .port}, or {@code raft.netty.dataStream.host} and {@code .port}, name other addresses. If its host
+         * name resolves to loopback while another member is elsewhere, it listens on every interface, with TLS.
          *
          * <p>With the startup role {@code LISTENER}, the node joins as a listener: it gets every file, but does not
          * vote or count as a holder. Give it a group without members. A member keeps its role until it is removed.
          */
         public Builder setPeer(RaftPeer self) {
             peer = Objects.requireNonNull(self, "peer");
-            return insteadOf(NodeKeys.ID, "setPeer");
+            return insteadOf(NodeKeys.PEERS + " and " + NodeKeys.MACHINE, "setPeer");
         }
 
         /**
@@ -453,7 +455,7 @@ public final class FileReplicationNode implements AutoCloseable {
             }
             NodeSettings.requireNoEndpoints(keys);
             KnownSettings known = new KnownSettings(FileReplicationConfigKeys.class);
-            return NodeSettings.of(home, keys, known, List.of(), LOG::warn);
+            return NodeSettings.of(home, known.canonical(keys), known, List.of(), LOG::warn);
         }
 
         /** Notes the call of a method whose value {@link #configure} takes from {@code key}. */
@@ -492,9 +494,9 @@ public final class FileReplicationNode implements AutoCloseable {
             PeerAddresses.requireComplete(members);
             Collection<RaftPeer> known = addresses == null ? members.getPeers() : addresses;
             known.forEach(PeerAddresses::requireComplete);
-            RaftPeer listening = ServerPorts.listening(self, properties);
-            PeerAddresses.requireKnownHosts(listening);
             boolean isTrusted = FileReplicationConfigKeys.insecureNetwork(properties, ignored -> {});
+            RaftPeer listening = ServerPorts.reachable(self, known, properties, isTrusted, LOG::warn);
+            PeerAddresses.requireKnownHosts(listening);
             boolean usesSecretTls =
                     hasSecretTls || ServerPorts.needsSecretTls(listening, properties, parameters, isTrusted);
             return new NodePlan(

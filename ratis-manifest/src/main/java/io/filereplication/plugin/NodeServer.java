@@ -126,8 +126,8 @@ final class NodeServer {
         LOG.info(
                 "{}: replicates files; listens at {} for Raft and at {} for files",
                 server.owned(),
-                server.plan().listening().getAddress(),
-                server.plan().listening().getDataStreamAddress());
+                ServerPorts.bound(server.plan().listening().getAddress()),
+                ServerPorts.bound(server.plan().listening().getDataStreamAddress()));
         if (socket != null) {
             listen(socket, parts);
         }

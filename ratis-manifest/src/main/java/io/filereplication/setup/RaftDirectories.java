@@ -45,10 +45,9 @@ public final class RaftDirectories {
         Predicate<Path> isOwn =
                 directory -> directory.toAbsolutePath().normalize().equals(own);
         if (named != null && !named.isEmpty() && !of(properties).stream().allMatch(isOwn)) {
-            throw new IllegalArgumentException(
-                    RaftServerConfigKeys.STORAGE_DIR_KEY + " is " + named
-                            + ", but this node's Raft directory is " + raft
-                            + ": leave the setting out, and name the directory with node.raft of a stand-alone node, or with setRaftDirectory");
+            throw new IllegalArgumentException(RaftServerConfigKeys.STORAGE_DIR_KEY + " is " + named
+                    + ", but this node's Raft directory is " + raft
+                    + ": leave the setting out, and name the directory with node.raft, or else with setRaftDirectory");
         }
     }
 

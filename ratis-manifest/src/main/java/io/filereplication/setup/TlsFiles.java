@@ -38,9 +38,9 @@ import org.jspecify.annotations.Nullable;
  * connection.
  */
 public final class TlsFiles {
-    private static final String KEY = "The TLS key (node.tls.key of a stand-alone node) ";
-    private static final String CERTIFICATE = "The TLS certificate (node.tls.certificate of a stand-alone node) ";
-    private static final String TRUST = "The file of trusted certificates (node.tls.trust of a stand-alone node) ";
+    private static final String KEY = "The TLS key (node.tls.key) ";
+    private static final String CERTIFICATE = "The TLS certificate (node.tls.certificate) ";
+    private static final String TRUST = "The file of trusted certificates (node.tls.trust) ";
 
     private static final Pattern PKCS8 = Pattern.compile("-----BEGIN PRIVATE KEY-----([^-]+)-----END PRIVATE KEY-----");
     private static final Map<String, String> SIGNATURES = Map.of("RSA", "SHA256withRSA", "EC", "SHA256withECDSA");

@@ -100,7 +100,9 @@ class ConfiguredNodeTest {
         "node.s3, 127.0.0.1:9000, S3Endpoint.newBuilder",
         "node.s3.keys, keys, S3Endpoint.newBuilder",
         "node.per, x, There is no setting node.per",
-        "node.machine, n9, 'n9'",
+        "node.machine, n9, set node.machine to one of [n1]",
+        "node.peers.0, n2=127.0.0.1:1:2, is set both",
+        "file.replication.bandwidth.in.perpeer, fast, file.replication.bandwidth.in.per-peer",
         "node.id, n9, add n9=HOST:RAFT_PORT:DATA_PORT to node.peers",
         "node.peers, '', set node.peers",
         "node.secrets, absent, There is no secrets file"
@@ -118,6 +120,9 @@ class ConfiguredNodeTest {
         assertThatIllegalArgumentException()
                 .isThrownBy(configured(n1, List.of(n1)).setJoining(true)::build)
                 .withMessageContainingAll("setJoining", "node.join");
+        assertThatIllegalArgumentException()
+                .isThrownBy(configured(n1, List.of(n1)).setPeer(n1.peer())::build)
+                .withMessageContainingAll("setPeer", "node.machine");
     }
 
     @Test
