@@ -29,7 +29,7 @@ import org.slf4j.LoggerFactory;
 record LoopbackCheck(Function<String, InetSocketAddress> resolver, Consumer<String> warnings) {
     private static final Logger LOG = LoggerFactory.getLogger(LoopbackCheck.class);
     private static final String EVERY_INTERFACE = "0.0.0.0";
-    private static final String WAY_OUT = "set " + ServerPorts.LISTEN_SETTINGS + " to " + EVERY_INTERFACE;
+    private static final String SET_LISTEN = "set " + ServerPorts.LISTEN_SETTINGS + " to " + EVERY_INTERFACE;
     /** The names that mean loopback on every machine. */
     private static final Pattern LOCALHOST =
             Pattern.compile("(.*\\.)?localhost[46]?(\\..*)?|ip6-localhost|ip6-loopback", Pattern.CASE_INSENSITIVE);
@@ -44,24 +44,25 @@ record LoopbackCheck(Function<String, InetSocketAddress> resolver, Consumer<Stri
             return listening;
         }
         String cause = describe(isLoopback(raft) ? raft : stream);
-        boolean isIntended = hasListeningSettings(properties) || !isNameOfMachine(raft) || !isNameOfMachine(stream);
+        boolean isSet = hasListeningSettings(properties);
+        boolean isName = isNameOfMachine(raft) && isNameOfMachine(stream);
+        String wayOut = isSet || isName ? SET_LISTEN : "give this node a host name or an address in the network";
+        if (isNetworkTrusted) {
+            wayOut += ". With " + ServerPorts.INSECURE_NETWORK_KEY + ", that opens its ports without TLS";
+        }
         List<RaftPeer> others = members.stream()
                 .filter(member -> !member.getId().equals(listening.getId()))
                 .toList();
-        if (others.isEmpty() && !isIntended) {
-            warnings.accept(cause + ", so other machines cannot reach this node. Before you add a member on another"
-                    + " machine, list that member here, or " + WAY_OUT);
+        if (others.isEmpty() && isName && !isSet) {
+            warnings.accept(cause + ", so only this machine can reach the node. Before you add a member on another"
+                    + " machine, " + wayOut);
         }
         Distant distant = findDistant(others);
         if (distant == null) {
             return listening;
         }
-        if (isIntended || isNetworkTrusted || distant.isDoubtful()) {
-            warnings.accept(cause + ", so " + distant + " cannot reach this node from another machine: give this node"
-                    + " a host that resolves to its address in the network, or " + WAY_OUT
-                    + (isNetworkTrusted
-                            ? ". With " + ServerPorts.INSECURE_NETWORK_KEY + ", that opens its ports without TLS"
-                            : ""));
+        if (isSet || !isName || isNetworkTrusted || distant.isDoubtful()) {
+            warnings.accept(cause + ", so " + distant + " cannot reach this node from another machine: " + wayOut);
             return listening;
         }
         LOG.info("{}, which {} cannot reach, so this node listens on every interface, with TLS", cause, distant);

@@ -81,7 +81,10 @@ class LoopbackCheckTest {
     void localhostAndLiteralAddressesStayOnLoopback(String self) throws Exception {
         assertThat(resolve(listening(self, "far").getAddress()).getAddress().isLoopbackAddress())
                 .isTrue();
-        assertCause("loopback", "member n2 at far");
+        assertThat(warnings)
+                .singleElement()
+                .asString()
+                .contains("loopback", "member n2 at far", "give this node a host");
     }
 
     @ParameterizedTest
