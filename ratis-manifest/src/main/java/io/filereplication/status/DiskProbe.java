@@ -128,6 +128,13 @@ public final class DiskProbe {
         return kept;
     }
 
+    /** Returns true if a node has used this storage root with this Raft directory of a group. Blocks. */
+    public static boolean haveSameRootId(Path root, Path raft) throws IOException {
+        Path ofRoot = root.resolve(FilePath.RESERVED_SEGMENT).resolve(FILE_NAME);
+        Path ofRaft = raft.resolve(FILE_NAME);
+        return ofRoot.toFile().length() >= ID_BYTES && Files.exists(ofRaft) && Files.mismatch(ofRoot, ofRaft) < 0;
+    }
+
     /** Makes the present root the one that belongs to the Raft directory. Blocks. */
     public synchronized void acceptRoot() throws IOException {
         Path raft = toAccept;
