@@ -43,6 +43,9 @@ public final class RaftDirectory {
     /** The empty file in {@code current} that marks a log that has started empty, and has not caught up yet. */
     public static final String REPLAY_MARKER = "replaying";
 
+    /** The file with the id that a node has generated after the loss of its log. */
+    public static final String GENERATED_ID = "node-id";
+
     private static final Logger LOG = LoggerFactory.getLogger(RaftDirectory.class);
 
     /** The advice for an application whose group was given to the plugin. */

@@ -72,6 +72,14 @@ final class LocalLog {
         return flushedIndex() < 0;
     }
 
+    /** Returns the Raft directory, or null once Ratis has closed the group and may delete that directory. */
+    @Nullable
+    Path directory() {
+        return division.getInfo().isAlive()
+                ? division.getRaftStorage().getStorageDir().getRoot().toPath()
+                : null;
+    }
+
     /** The index of the last entry on the disk, in the log or in the snapshot. */
     long flushedIndex() {
         return Math.max(log.getFlushIndex(), log.getSnapshotIndex());

@@ -85,7 +85,10 @@ sealed interface LogState {
         }
     }
 
-    /** Ratis has not opened the log yet. {@code enrollment} is null in an application's own server. */
+    /**
+     * Ratis has not opened the log yet. {@code enrollment} is null in an application's own server. The standing is
+     * {@code LOST} if the log has failed the {@link OwnerCheck}.
+     */
     record Unopened(
             NodeId self, LogWitness witness, @Nullable Enrollment enrollment, Standing standing) implements LogState {
         @Override
@@ -95,7 +98,7 @@ sealed interface LogState {
 
         @Override
         public LogState next(Facts facts) {
-            Standing initialStanding = witness.examine(facts.log());
+            Standing initialStanding = standing.is(Kind.LOST) ? standing : witness.examine(facts.log());
             if (initialStanding.is(Kind.LOST)) {
                 return new Lost(facts.log(), initialStanding, -1, false);
             }

@@ -67,9 +67,9 @@ public final class LogWitness implements AutoCloseable {
     /** Reads the recorded log position. The caller holds the lock of the storage root. */
     public LogWitness(NodeId self, Path storageRoot, @Nullable Journaled journal, NodeLog log) {
         this.self = self;
-        this.file = storageRoot.resolve(FilePath.RESERVED_SEGMENT).resolve(FILE_NAME);
+        this.file = fileIn(storageRoot);
         this.log = log;
-        LogPosition found = read(file, log);
+        LogPosition found = read(storageRoot, log);
         this.former = found != null && found.node().equals(self) ? found : null;
         this.journal = found == null ? journal : null;
         this.recorded = former;
@@ -77,10 +77,16 @@ public final class LogWitness implements AutoCloseable {
 
     /** Returns true if a node has used this storage root with a log. */
     public static boolean hasPosition(Path storageRoot) {
-        return Files.exists(storageRoot.resolve(FilePath.RESERVED_SEGMENT).resolve(FILE_NAME));
+        return Files.exists(fileIn(storageRoot));
     }
 
-    private static @Nullable LogPosition read(Path file, NodeLog log) {
+    private static Path fileIn(Path storageRoot) {
+        return storageRoot.resolve(FilePath.RESERVED_SEGMENT).resolve(FILE_NAME);
+    }
+
+    /** Returns the position that any node has recorded in this storage root; null if it is missing or damaged. */
+    static @Nullable LogPosition read(Path storageRoot, NodeLog log) {
+        Path file = fileIn(storageRoot);
         try (InputStream in = Files.newInputStream(file)) {
             LogPosition found = LogPosition.parse(in.readNBytes(LogPosition.MAX_BYTES));
             if (found == null) {

@@ -4,8 +4,10 @@ import io.filereplication.FileEntry;
 import io.filereplication.Lsn;
 import io.filereplication.ManifestListener;
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
+import io.filereplication.manifest.LogOwner;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.LogState.Bootstrapping;
 import io.filereplication.membership.LogState.Lost;
@@ -17,7 +19,9 @@ import io.filereplication.status.MemberLog.Commit;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.SerialExecutor;
+import io.filereplication.workaround.PrivateAccess;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
@@ -76,6 +80,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private final NodeId self;
     private final Host host;
     private final LogWitness witness;
+    private final LogOwner owner;
     private final LogIdentity peers;
     /**
      * False in an application's own server, where the application decides who is a member and when a group is
@@ -85,6 +90,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     /** True if the application's own state machine contains the manifest. */
     private final boolean isOfApplication;
 
+    private final AtomicBoolean hasClaimedLog = new AtomicBoolean();
     private final Runnable recordSoon;
     private final Runnable syncSoon;
     private final FirstReplay replay = new FirstReplay();
@@ -106,7 +112,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     private final CompletableFuture<Standing> rejected = new CompletableFuture<>();
 
-    /** Only {@link #update} writes this field. */
+    /** Only {@link #update} writes this field, apart from {@link #stayOut} before the log is open. */
     private volatile LogState state;
 
     /**
@@ -171,6 +177,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         this.self = self;
         this.host = host;
         this.witness = witness;
+        this.owner = enrollment == null ? LogOwner.of(self) : new LogOwner(enrollment.name(), self);
         this.managesMembers = enrollment != null;
         this.isOfApplication = isOfApplication;
         Standing first = managesMembers ? new Standing(Kind.WAITING, null) : Standing.VOTING;
@@ -475,6 +482,15 @@ public final class Participation implements ManifestListener, AutoCloseable {
         }
     }
 
+    /**
+     * Keeps a file group out of its elections and its replication, in a server that must start for its other groups.
+     * Call this instead of {@link #beforeLogOpens}.
+     */
+    public void stayOut(RaftServer.Division division, Problem reason) {
+        state = new Unopened(self, witness, null, new Standing(Kind.LOST, reason));
+        var unused = PrivateAccess.setElectionsPaused(division, true);
+    }
+
     public boolean isReplaying() {
         return replay.isActive();
     }
@@ -594,10 +610,33 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     private void record() {
         LogState now = state;
+        LocalLog log = now.log();
+        if (log != null && !isOfApplication && !now.is(Kind.LOST)) {
+            claim(log);
+        }
         if (now instanceof Open open && open.is(Kind.VOTING)) {
             witness.record(open.log());
         } else if (now instanceof Lost lost && lost.provenIndex() >= 0) {
             witness.recordLoss(lost.log(), lost.provenIndex());
+        }
+    }
+
+    /** Stores the owner only after the first entry, because an earlier release may give an empty log to another id. */
+    private void claim(LocalLog log) {
+        Path directory = hasClaimedLog.get() || log.isEmpty() ? null : log.directory();
+        if (directory == null || !hasClaimedLog.compareAndSet(false, true)) {
+            return;
+        }
+        try {
+            owner.claim(directory);
+        } catch (IOException e) {
+            hasClaimedLog.set(false);
+            host.log()
+                    .failure(
+                            LOG,
+                            "cannot store its name in {}, so a copy may go unnoticed: {}",
+                            directory,
+                            Reasons.of(e));
         }
     }
 

@@ -2,15 +2,18 @@ package io.filereplication.plugin;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
+import io.filereplication.log.Reasons;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.StateMachineObserver;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.JoinHandler;
+import io.filereplication.membership.OwnerCheck;
 import io.filereplication.membership.Participation;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.metrics.PullLatencies;
@@ -63,6 +66,7 @@ final class GroupParts implements AutoCloseable {
     final MemberRequests requests;
 
     private final Closer closer;
+    private final OwnerCheck ownerCheck;
     private final LocalFiles store;
     /** Null if the application's own state machine contains the manifest. */
     private final @Nullable ManifestStateMachine stateMachine;
@@ -115,7 +119,10 @@ final class GroupParts implements AutoCloseable {
         context = new GroupContext(host.node(), host.server(), settings, closer, threads);
 
         // Each step uses only the fields that are assigned above it, except in callbacks.
-        stateMachine = settings.manifest() == null ? newStateMachine(host.node().properties, onRemoved) : null;
+        RaftProperties properties = host.node().properties;
+        ownerCheck = new OwnerCheck(
+                context.self(), enrollment, settings.addresses(), settings.storageRoot(), properties, context.log());
+        stateMachine = settings.manifest() == null ? newStateMachine(properties, enrollment != null, onRemoved) : null;
         manifest = stateMachine == null ? Objects.requireNonNull(settings.manifest()) : stateMachine.manifest();
         store = GroupFiles.openStore(context, manifest, this::files);
 
@@ -138,13 +145,20 @@ final class GroupParts implements AutoCloseable {
         return ofNode.pull().of(RaftIds.groupId(ofGroup.group()), ofGroup.filter(), latencies);
     }
 
-    /** Fails if another state machine has written the group's Raft directory. */
-    private ManifestStateMachine newStateMachine(RaftProperties properties, Runnable onRemoved)
+    /**
+     * Fails if another state machine has written the group's Raft directory. A node also fails with the directory of
+     * another member, while an application's server must start; see {@link #beforeLogOpens}.
+     */
+    private ManifestStateMachine newStateMachine(RaftProperties properties, boolean isNode, Runnable onRemoved)
             throws StorageException {
         ManifestStateMachine machine = new ManifestStateMachine(context.id(), new Observer(onRemoved));
         for (Path directory : RaftDirectories.of(properties, settings().group())) {
             try {
                 machine.requireOwn(directory, properties);
+                Optional<Problem> obstacle = isNode ? ownerCheck.obstacle(directory) : Optional.empty();
+                if (obstacle.isPresent()) {
+                    throw new IllegalArgumentException(obstacle.get().toString());
+                }
             } catch (IOException e) {
                 throw GroupRaft.unusable(directory, e);
             }
@@ -237,6 +251,23 @@ final class GroupParts implements AutoCloseable {
         unused = raft.writer
                 .opened()
                 .thenComposeAsync(opened -> raft.writer.awaitCurrent(), files.clientScheduler::executeSoon);
+    }
+
+    /** An application's server may exchange the directory until now, so its owner is not checked earlier. */
+    private void beforeLogOpens(RaftServer.Division division) {
+        Path directory = division.getRaftStorage().getStorageDir().getRoot().toPath();
+        Optional<Problem> obstacle;
+        try {
+            obstacle = raft.isGuest() ? ownerCheck.obstacle(directory) : Optional.empty();
+        } catch (IOException e) {
+            obstacle = Optional.of(Problem.Code.LOG_DAMAGED
+                    .problem("The owner of the Raft directory " + directory + " cannot be read: " + Reasons.of(e)
+                            + ". Remove the cause, and restart this server")
+                    .with("node", context.self()));
+        }
+        obstacle.ifPresentOrElse(
+                reason -> raft.participation.stayOut(division, reason),
+                () -> raft.participation.beforeLogOpens(division));
     }
 
     GroupSettings settings() {
@@ -334,7 +365,7 @@ final class GroupParts implements AutoCloseable {
         public void initialized(long appliedIndex) {
             RaftServer server = stateMachine().getServer().join();
             Optional.ofNullable(LocalServer.division(server, settings().group()))
-                    .ifPresent(raft.participation::beforeLogOpens);
+                    .ifPresent(GroupParts.this::beforeLogOpens);
         }
 
         @Override
