@@ -549,11 +549,16 @@ public final class FileReplicationNode implements AutoCloseable {
         private RecoveryReport recover(boolean force) throws IOException {
             NodeSettings configured = readSettings();
             if (configured != null) {
-                return filledFrom(configured).recover(force);
+                return filledFrom(configured).recover(configured.name(), force);
             }
+            return recover(
+                    MemberName.of(FileReplicationPlugin.Builder.given("this node's peer: setPeer", peer)), force);
+        }
+
+        private RecoveryReport recover(MemberName name, boolean force) throws IOException {
             try (Survivor survivor = survivor()) {
-                return new RecoveryReport(
-                        survivor.recover(filter, RaftServerConfigKeys.Log.Appender.bufferByteLimit(properties), force));
+                return new RecoveryReport(survivor.recover(
+                        name, filter, RaftServerConfigKeys.Log.Appender.bufferByteLimit(properties), force));
             }
         }
 

@@ -11,11 +11,13 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.Names;
+import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.FirstSnapshot;
+import io.filereplication.manifest.LogOwner;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.store.Store;
@@ -116,9 +118,10 @@ public final class Survivor implements AutoCloseable {
 
     /**
      * Reads the node's state, and replaces its log if {@code force} is true. {@code maxEntry} is the size of the
-     * largest log entry.
+     * largest log entry. The new log belongs to {@code name}, whoever owned the old one.
      */
-    public Findings recover(ReplicationFilter filter, SizeInBytes maxEntry, boolean force) throws IOException {
+    public Findings recover(MemberName name, ReplicationFilter filter, SizeInBytes maxEntry, boolean force)
+            throws IOException {
         requireDirectory(
                 "Raft directory", directory.resolveSibling(".").normalize().toAbsolutePath());
         lock();
@@ -142,9 +145,20 @@ public final class Survivor implements AutoCloseable {
             finishInterrupted();
             Findings findings = examine(filter, maxEntry, oldLog == null, oldLog);
             finishInterrupted();
+            if (oldLog == null) { // An interrupted recovery may have been that of another name.
+                claim(name);
+            }
             return findings;
         } catch (StorageException e) {
             throw new IOException(e.getMessage(), e);
+        }
+    }
+
+    private void claim(MemberName name) throws IOException {
+        try {
+            new LogOwner(name, id()).claim(directory);
+        } catch (IOException e) {
+            throw incomplete(e);
         }
     }
 

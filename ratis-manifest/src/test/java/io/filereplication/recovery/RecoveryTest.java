@@ -11,6 +11,7 @@ import io.filereplication.GroupId;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.Sha256;
 import io.filereplication.disk.Names;
+import io.filereplication.ids.MemberName;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.RaftDirectory;
@@ -340,7 +341,8 @@ class RecoveryTest {
                 assertThat(staged.resolve("raft-meta.conf").toFile().mkdir()).isTrue();
         try (Survivor survivor =
                 new Survivor(peers.get(0), ID, home.resolve("n1/files"), home.resolve("n1/raft"), blockNextFile)) {
-            assertThatThrownBy(() -> survivor.recover(ReplicationFilter.ALL, MAX_ENTRY, true))
+            assertThatThrownBy(
+                            () -> survivor.recover(MemberName.of(peers.get(0)), ReplicationFilter.ALL, MAX_ENTRY, true))
                     .hasMessageContainingAll("Cannot recover " + logOf(home), "The old log is unchanged", "free space");
         }
         assertThat(staged).doesNotExist();
@@ -357,7 +359,7 @@ class RecoveryTest {
         };
         try (Survivor survivor =
                 new Survivor(peers.get(0), ID, home.resolve("n1/files"), home.resolve("n1/raft"), crash)) {
-            survivor.recover(ReplicationFilter.ALL, MAX_ENTRY, true);
+            survivor.recover(MemberName.of(peers.get(0)), ReplicationFilter.ALL, MAX_ENTRY, true);
             return false;
         } catch (CancellationException e) {
             return true;

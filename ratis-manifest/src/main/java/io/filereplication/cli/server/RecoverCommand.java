@@ -96,8 +96,7 @@ public final class RecoverCommand implements Callable<Integer> {
             NodeSettings settings =
                     ProcessSettings.of(options.directory(), values).node();
             id = settings.self().getId().toString();
-            report = recover(
-                    settings.self(), settings.group(), settings.files(), settings.raft(), settings.properties());
+            report = recover(FileReplicationNode.newBuilder().configure(settings));
             ofOthers = "their Raft directories";
         } else {
             Map<String, String> embedded = NodeProperties.read(description);
@@ -134,12 +133,12 @@ public final class RecoverCommand implements Callable<Integer> {
                 : RaftServerConfigKeys.storageDir(properties);
         File raft =
                 storage.stream().filter(each -> hasLog(each, group)).findFirst().orElse(storage.get(0));
-        return recover(
-                RaftPeer.newBuilder().setId(id).build(),
-                RaftGroup.valueOf(group),
-                Path.of(NodeKeys.value(values, NodeKeys.FILES)),
-                raft.toPath(),
-                properties);
+        return recover(FileReplicationNode.newBuilder()
+                .setPeer(RaftPeer.newBuilder().setId(id).build())
+                .setGroup(RaftGroup.valueOf(group))
+                .setStorageRoot(Path.of(NodeKeys.value(values, NodeKeys.FILES)))
+                .setRaftDirectory(raft.toPath())
+                .setProperties(properties));
     }
 
     private static boolean hasLog(File storage, RaftGroupId group) {
@@ -147,14 +146,7 @@ public final class RecoverCommand implements Callable<Integer> {
         return Files.exists(directory) || Files.exists(RaftDirectory.removed(directory));
     }
 
-    private RecoveryReport recover(RaftPeer self, RaftGroup group, Path files, Path raft, RaftProperties properties)
-            throws CommandFailure {
-        FileReplicationNode.Builder node = FileReplicationNode.newBuilder()
-                .setPeer(self)
-                .setGroup(group)
-                .setStorageRoot(files)
-                .setRaftDirectory(raft)
-                .setProperties(properties);
+    private RecoveryReport recover(FileReplicationNode.Builder node) throws CommandFailure {
         try {
             return force ? node.recover() : node.previewRecovery();
         } catch (AccessDeniedException e) {
