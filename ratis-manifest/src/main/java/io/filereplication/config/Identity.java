@@ -32,7 +32,6 @@ import org.jspecify.annotations.Nullable;
  * <p>The first id is not random, because all members must bootstrap the group with the same ids.
  */
 public final class Identity {
-    private static final String FILE_NAME = "node-id";
 
     private Identity() {}
 
@@ -84,7 +83,7 @@ public final class Identity {
 
     /** Returns the id that an earlier start has made, or null. {@code log} is the group's Raft directory. */
     static @Nullable String stored(Path log) throws IOException {
-        Path file = log.resolve(FILE_NAME);
+        Path file = log.resolve(RaftDirectory.GENERATED_ID);
         try {
             return Files.readString(file).strip();
         } catch (NoSuchFileException e) {
@@ -103,7 +102,7 @@ public final class Identity {
         try {
             setAside(log, lost.toString());
             DurableFiles.LOCAL.replace(
-                    log.resolve(FILE_NAME),
+                    log.resolve(RaftDirectory.GENERATED_ID),
                     ".new",
                     out -> out.write(id.toString().getBytes(StandardCharsets.UTF_8)));
             return id;

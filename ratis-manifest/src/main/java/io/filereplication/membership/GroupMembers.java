@@ -110,6 +110,13 @@ public record GroupMembers(List<RaftPeer> voters, List<RaftPeer> listeners) {
         return new GroupMembers(without(id, voters), without(id, listeners));
     }
 
+    /** Returns the members that have the Raft address of {@code peer}. */
+    public static List<RaftPeer> atAddressOf(RaftPeer peer, List<RaftPeer> members) {
+        return members.stream()
+                .filter(member -> member.getAddress().equals(peer.getAddress()))
+                .toList();
+    }
+
     /** Returns a copy in which {@code joining} has the place of the {@code replaced} members. */
     public GroupMembers withInPlace(RaftPeer joining, List<RaftPeer> replaced) {
         return new GroupMembers(

@@ -166,8 +166,7 @@ public final class JoinHandler {
         RaftPeer requester = request.peer();
         MemberName name = request.replaces();
         return Stream.concat(
-                        group.members().stream()
-                                .filter(member -> member.getAddress().equals(requester.getAddress())),
+                        GroupMembers.atAddressOf(requester, group.members()).stream(),
                         name == null ? Stream.empty() : group.named(name).stream())
                 .filter(member -> !member.equals(requester))
                 .distinct()

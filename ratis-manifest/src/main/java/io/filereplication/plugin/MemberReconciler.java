@@ -5,6 +5,7 @@ import io.filereplication.beside.LocalGroup;
 import io.filereplication.beside.Step;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
+import io.filereplication.membership.GroupMembers;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -66,7 +67,8 @@ record MemberReconciler(GroupParts parts, Step.Change change, Consumer<String> o
                         peer.getId(),
                         members -> leaves
                                 ? members.without(peer.getId())
-                                : members.without(peer.getId()).withInPlace(peer),
+                                : members.without(peer.getId())
+                                        .withInPlace(peer, GroupMembers.atAddressOf(peer, members.all())),
                         TIMEOUT);
         parts.context
                 .log()
