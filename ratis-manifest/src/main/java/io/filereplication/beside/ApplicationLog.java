@@ -153,15 +153,15 @@ public record ApplicationLog(
     }
 
     /** The servers that were members together with {@code self} since {@code index}, and the newest members. */
-    List<RaftPeer> fellowsOf(RaftPeerId self, long index) {
-        List<RaftPeer> fellows = new ArrayList<>(configurations.isEmpty() ? initial.all() : List.of());
+    List<RaftPeer> peersOf(RaftPeerId self, long index) {
+        List<RaftPeer> peers = new ArrayList<>(configurations.isEmpty() ? initial.all() : List.of());
         for (int i = 0; i < configurations.size(); i++) {
             Configuration each = configurations.get(i);
             if (i == configurations.size() - 1 || (each.index() >= index && each.has(self))) {
-                fellows.addAll(each.servers());
+                peers.addAll(each.servers());
             }
         }
-        return fellows;
+        return peers;
     }
 
     /** The sets of {@link Witnesses} since {@code index}. Ratis adds a server only after it has got the log. */
@@ -316,7 +316,7 @@ public record ApplicationLog(
     }
 
     /** Returns true if the {@code other} changes match this log, and go beyond both its first entry and {@code own}. */
-    boolean confirmsMoreOf(NavigableMap<Long, Integer> other, NavigableMap<Long, Integer> own) {
+    boolean matchesMoreOf(NavigableMap<Long, Integer> other, NavigableMap<Long, Integer> own) {
         return match(other) == Match.SAME && other.lastKey() > (own.isEmpty() ? 0 : own.lastKey());
     }
 
@@ -334,7 +334,7 @@ public record ApplicationLog(
                 && Trail.ids(firstVoters()).contains(self)
                 && known.hasLastVoter(self)
                 && match(known.changes()) == Match.SAME;
-        return (!beginsWithInitial() || confirmsMoreOf(known.changes(), Trail.EMPTY.changes()))
+        return (!beginsWithInitial() || matchesMoreOf(known.changes(), Trail.EMPTY.changes()))
                 && match(known.changes()) != Match.DIFFERENT
                 && !hasAddedAgain(self)
                 && configurations.stream()
@@ -347,7 +347,7 @@ public record ApplicationLog(
 
     /**
      * Returns false if this log may end before the change that makes {@code self} a member. After a restart, the log of
-     * a founder looks like the start of a replay. It then counts as a founder's, because a witness can confirm the
+     * a founder looks like the start of a replay. It then counts as a founder's, because a witness can identify the
      * files of a continuing group again, whereas nobody would notice the files of an earlier one.
      */
     boolean showsAdditionOf(RaftPeerId self) {

@@ -38,7 +38,7 @@ final class Departure {
             return facts.local().files() == null ? Optional.of(new Step.Wait(Step.Pace.URGENTLY)) : Optional.empty();
         }
         Optional<Step> news = isOpen && facts.local().files() == null ? GroupArrival.identify(facts) : Optional.empty();
-        news = news.or(() -> GroupArrival.checkFormerMember(facts));
+        news = news.or(() -> GroupArrival.updateAfterRemoval(facts));
         if (news.isPresent()) {
             return news;
         }
@@ -64,7 +64,7 @@ final class Departure {
     }
 
     private static boolean hasBeenRemoved(Facts facts) {
-        return facts.confirmedFiles()
+        return facts.filesAtLeader()
                 .filter(members -> members.find(facts.self()) == null)
                 .isPresent();
     }
@@ -124,8 +124,8 @@ final class Departure {
 
     /** Until the two groups share a voter, they may find each other only through this server's referral. */
     private static boolean hasProof(Facts facts) {
-        Optional<GroupMembers> wanted = facts.confirmedApplication();
-        Optional<GroupMembers> present = facts.confirmedFiles();
+        Optional<GroupMembers> wanted = facts.applicationAtLeader();
+        Optional<GroupMembers> present = facts.filesAtLeader();
         return hasBeenRemoved(facts)
                 && wanted.isPresent()
                 && present.isPresent()
@@ -165,7 +165,7 @@ final class Departure {
                         + ". Unless it was deleted meanwhile, this server may have the only copy of its files");
     }
 
-    /** Without confirmed files, the last voters may come from a log that ends in the middle of a replay. */
+    /** Unless the record owns the files, the last voters may come from a log that ends in the middle of a replay. */
     private static boolean wasLastMember(Facts facts) {
         return facts.record().ownsFiles() && facts.record().trail().hasLastVoter(facts.self());
     }

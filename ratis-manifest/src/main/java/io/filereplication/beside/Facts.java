@@ -62,7 +62,7 @@ record Facts(
 
     /** Like {@link #ownMembers}, but a server that has none takes those that a leader confirms. */
     GroupMembers livingMembers() {
-        return ownMembers().all().isEmpty() ? confirmedApplication().orElseGet(this::ownMembers) : ownMembers();
+        return ownMembers().all().isEmpty() ? applicationAtLeader().orElseGet(this::ownMembers) : ownMembers();
     }
 
     /** See {@link ApplicationLog#firstVoters}. */
@@ -83,8 +83,8 @@ record Facts(
     }
 
     /** The members of the application's group, if its leader confirms them. */
-    Optional<GroupMembers> confirmedApplication() {
-        return confirmed(local.application(), Referral::application, reply -> !record.ownsFiles() || !isForeign(reply));
+    Optional<GroupMembers> applicationAtLeader() {
+        return atLeader(local.application(), Referral::application, reply -> !record.ownsFiles() || !isForeign(reply));
     }
 
     /**
@@ -92,9 +92,9 @@ record Facts(
      * no file, but a bootstrap may need its vote, so it accepts only a leader with the history of the application's
      * group.
      */
-    Optional<GroupMembers> confirmedFiles() {
+    Optional<GroupMembers> filesAtLeader() {
         UUID own = record.history();
-        return confirmed(
+        return atLeader(
                 local.files(),
                 Referral::files,
                 reply -> own == null ? mayBeOfApplication(reply.history()) : own.equals(reply.history()));
@@ -106,7 +106,7 @@ record Facts(
                         .anyMatch(reply -> reply.runsApplication() && history.equals(reply.history()));
     }
 
-    private Optional<GroupMembers> confirmed(
+    private Optional<GroupMembers> atLeader(
             @Nullable Replica here, Function<Referral, Referral.@Nullable View> group, Predicate<Referral> counts) {
         if (here != null && here.phase() == Replica.Phase.SETTLED && Replica.leads(here)) {
             return Optional.of(here.members());
@@ -130,7 +130,7 @@ record Facts(
         if (log == null || local.application() == null || hasLogOfGroup()) {
             return List.of();
         }
-        return Stream.concat(log.fellowsOf(self, -1).stream(), log.firstVoters().stream())
+        return Stream.concat(log.peersOf(self, -1).stream(), log.firstVoters().stream())
                 .toList();
     }
 }

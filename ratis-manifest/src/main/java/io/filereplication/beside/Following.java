@@ -62,7 +62,7 @@ public final class Following {
         Replica own = facts.local().application();
         GroupMembers wanted = Replica.hasReached(own, Replica.Phase.SETTLED)
                 ? facts.ownMembers()
-                : facts.confirmedApplication().orElseGet(facts::ownMembers);
+                : facts.applicationAtLeader().orElseGet(facts::ownMembers);
         return new Difference(wanted, committedFiles(facts).orElseGet(() -> reportedFiles(facts)));
     }
 
@@ -89,7 +89,7 @@ public final class Following {
         Replica files = facts.local().files();
         return files != null && files.phase() == Replica.Phase.SETTLED
                 ? Optional.of(files.members())
-                : facts.confirmedFiles();
+                : facts.filesAtLeader();
     }
 
     /** Adds the recalls and the change of members to {@code wait}. */
@@ -98,7 +98,7 @@ public final class Following {
             return wait;
         }
         GroupMembers present = difference(facts).present();
-        Step.Change change = facts.confirmedApplication()
+        Step.Change change = facts.applicationAtLeader()
                 .or(() -> withSuccessors(facts, present))
                 .filter(wanted -> mayChange(facts) && !wanted.isSame(present))
                 .map(wanted -> new Step.Change(wanted, present))
@@ -147,7 +147,7 @@ public final class Following {
         // This server's own copy may only be behind, and each new change would end a round.
         return !Replica.leads(facts.local().files())
                 || !change.present().isSame(difference(facts).present())
-                || facts.confirmedApplication()
+                || facts.applicationAtLeader()
                         .filter(wanted -> !wanted.isSame(change.wanted()))
                         .isPresent();
     }
@@ -172,20 +172,20 @@ public final class Following {
      */
     private static List<RaftPeer> neededAgain(Facts facts) {
         if (!Replica.hasReached(facts.local().application(), Replica.Phase.SETTLED)
-                || facts.record().origin().isUnchecked()) {
+                || facts.record().origin().mayBeOutdated()) {
             return List.of();
         }
         Optional<GroupMembers> members = currentFiles(facts);
         boolean knowsHistory = facts.record().ownsFiles();
-        Survey fellows = Fellows.of(facts).survey();
-        List<RaftPeer> left = fellows.servers(reply -> reply.record().state() == GroupRecord.State.LEFT);
-        return fellows
+        Survey survey = KnownMembers.of(facts).survey();
+        List<RaftPeer> left = survey.servers(reply -> reply.record().state() == GroupRecord.State.LEFT);
+        return survey
                 .servers(reply -> reply.hasTrace()
                         && !reply.hasApplication()
                         && !isInformed(facts, reply)
                         && (knowsHistory
                                 ? !facts.isForeign(reply)
-                                : reply.awaitsCheck() || (reply.history() == null && reply.hasLog())))
+                                : reply.awaitsRecall() || (reply.history() == null && reply.hasLog())))
                 .stream()
                 .filter(server ->
                         members.map(known -> known.all().contains(server)).orElse(!left.contains(server)))
@@ -222,11 +222,11 @@ public final class Following {
         if (server.equals(facts.self()) && facts.record().state() == GroupRecord.State.LEFT) {
             return Optional.empty();
         }
-        GroupMembers wanted = facts.confirmedApplication().orElseGet(facts::ownMembers);
+        GroupMembers wanted = facts.applicationAtLeader().orElseGet(facts::ownMembers);
         if (wanted.find(server) != null) {
             return Optional.of(STILL_MEMBER);
         }
-        Optional<GroupMembers> present = facts.confirmedFiles();
+        Optional<GroupMembers> present = facts.filesAtLeader();
         if (present.isEmpty()) {
             return Optional.of("No leader of the file group confirms its members: start the servers that are down");
         }

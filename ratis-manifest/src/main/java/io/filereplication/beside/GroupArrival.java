@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <ol>
  *   <li>Its own record is about this group, because the group has kept its log here, or replays that log and adds this
- *       server again, or its {@link Fellows} remember the removal of this server.
+ *       server again, or its {@link KnownMembers} remember the removal of this server.
  *   <li>The file group has this server as a voter, or the application's group knows it as a former member, and no
  *       member knows another history.
  *   <li>A member of the group knows the history, or else a former member does, and the {@link Witnesses} lead to it.
@@ -50,8 +50,8 @@ final class GroupArrival {
     private final GroupRecord record;
     private final LocalGroup.Stored stored;
     private final GroupMembers members;
-    private final Fellows group;
-    private final Survey fellows;
+    private final KnownMembers group;
+    private final Survey survey;
     private final GroupReturn groupReturn;
 
     private GroupArrival(Facts facts) {
@@ -60,8 +60,8 @@ final class GroupArrival {
         this.record = facts.record();
         this.stored = facts.local().stored();
         this.members = facts.ownMembers();
-        this.group = Fellows.of(facts);
-        this.fellows = group.survey();
+        this.group = KnownMembers.of(facts);
+        this.survey = group.survey();
         this.groupReturn = new GroupReturn(facts, group);
     }
 
@@ -94,11 +94,11 @@ final class GroupArrival {
         return facts.hasLogOfGroup() ? Optional.empty() : new GroupArrival(facts).identify();
     }
 
-    /** The step that checks the record after the group has left, so that its referral counts again. Needs a survey. */
-    static Optional<Step> checkFormerMember(Facts facts) {
+    /** Brings the record up to date after the group has left, so that its referral counts again. Needs a survey. */
+    static Optional<Step> updateAfterRemoval(Facts facts) {
         GroupArrival arrival = new GroupArrival(facts);
         GroupRecord.Origin origin = facts.record().origin();
-        if (origin.isUnchecked() && origin.returns()) {
+        if (origin.mayBeOutdated() && origin.returns()) {
             return Optional.of(arrival.groupReturn.decide()).filter(Step.Store.class::isInstance);
         }
         return origin.isUndecided() && arrival.isKnownAsFormerMember()
@@ -131,7 +131,7 @@ final class GroupArrival {
     // The history of the group.
 
     private Optional<Step> identify() {
-        if (record.origin().isUnchecked() && record.history() == null && stored == LocalGroup.Stored.LOG) {
+        if (record.origin().mayBeOutdated() && record.history() == null && stored == LocalGroup.Stored.LOG) {
             return Optional.empty(); // No witness can tell if this log has the votes of the group's bootstrap.
         }
         if (facts.isLeaving() && record.ownsFiles() && record.history() != null) {
@@ -143,7 +143,7 @@ final class GroupArrival {
         // A member without a log only expects a history, which a recovery on a former member may have replaced.
         Optional<UUID> expected = historyAt(Referral::runsApplication)
                 .or(() -> Optional.ofNullable(record.history()).filter(own -> record.ownsFiles()));
-        Optional<UUID> known = expected.filter(this::hasLogAtFellow)
+        Optional<UUID> known = expected.filter(this::hasLogAtMember)
                 .or(this::historyAtFormerMembers)
                 .or(() ->
                         expected.filter(found -> found.equals(record.history()) || !groupReturn.awaitsSilentFounder()));
@@ -152,24 +152,24 @@ final class GroupArrival {
             return Optional.of(new Step.Store(restored));
         }
         return known.filter(found -> !record.ownsFiles() || !found.equals(record.history()))
-                .map(this::confirm);
+                .map(this::adopt);
     }
 
     private boolean isUnknownToMembers() {
-        List<RaftPeer> knowing = fellows.servers(reply -> reply.runsApplication() && reply.history() != null);
+        List<RaftPeer> knowing = survey.servers(reply -> reply.runsApplication() && reply.history() != null);
         return !knowing.isEmpty() && knowing.stream().noneMatch(this::refersBack);
     }
 
-    /** A server that has not checked its record yet is no witness of a history, but it keeps the log. */
-    private boolean hasLogAtFellow(UUID history) {
-        return fellows.stream()
+    /** A server whose record may be outdated is no witness of a history, but it keeps the log. */
+    private boolean hasLogAtMember(UUID history) {
+        return survey.stream()
                 .filter(reply -> reply.history() != null || reply.runsApplication())
                 .anyMatch(
                         reply -> reply.hasLog() && history.equals(reply.record().history()));
     }
 
     private Optional<UUID> historyAt(Predicate<Referral> counts) {
-        return fellows.stream()
+        return survey.stream()
                 .filter(reply -> counts.test(reply) && reply.history() != null && !isGone(reply.history()))
                 .max(BY_AUTHORITY)
                 .map(Referral::history);
@@ -180,12 +180,12 @@ final class GroupArrival {
      * have left count, and only if no founder is left that would know of any files itself.
      */
     private Optional<UUID> historyAtFormerMembers() {
-        if (record.origin().isUnchecked()
+        if (record.origin().mayBeOutdated()
                 || isFounder()
                 || founderAmong(members.voters()).isPresent()) {
             return Optional.empty();
         }
-        List<Referral> former = fellows.replies().entrySet().stream()
+        List<Referral> former = survey.replies().entrySet().stream()
                 .filter(reply -> !mayBeMember(reply.getKey())
                         && (refersBack(reply.getKey()) || hasReturnedAlone(reply.getKey(), reply.getValue())))
                 .map(Map.Entry::getValue)
@@ -199,7 +199,7 @@ final class GroupArrival {
     /** Another member may know of an addition that is newer than both this log and the reply of the added server. */
     private boolean mayBeMember(RaftPeer server) {
         return members.all().contains(server)
-                || fellows.only(Trail.ids(members.all())).stream()
+                || survey.only(Trail.ids(members.all())).stream()
                         .flatMap(reply -> Stream.ofNullable(reply.application()))
                         .anyMatch(view -> view.members().all().contains(server));
     }
@@ -207,7 +207,7 @@ final class GroupArrival {
     private Set<RaftPeerId> holdersOfOwnHistory() {
         UUID own = record.history();
         Set<RaftPeerId> holders = new HashSet<>(Set.of(self));
-        holders.addAll(Trail.ids(fellows.servers(reply -> own != null && own.equals(reply.history()))));
+        holders.addAll(Trail.ids(survey.servers(reply -> own != null && own.equals(reply.history()))));
         return holders;
     }
 
@@ -219,35 +219,33 @@ final class GroupArrival {
 
     /** A former member may have had a later group with this id since. */
     private boolean refersBack(RaftPeer server) {
-        return fellows.reachedFrom(List.of(server.getId()), Set.of()).contains(self);
+        return survey.reachedFrom(List.of(server.getId()), Set.of()).contains(self);
     }
 
     /** Returns true if every server has replied that it has no log of this history. */
     private boolean isGone(@Nullable UUID history) {
         boolean isHere = stored == LocalGroup.Stored.LOG && Objects.equals(history, record.history());
         return !isHere
-                && fellows.silent().isEmpty()
-                && fellows.stream()
+                && survey.silent().isEmpty()
+                && survey.stream()
                         .filter(reply -> reply.hasLog() || reply.servesFiles())
                         .map(reply -> reply.record().history())
                         .noneMatch(other -> other == null || other.equals(history));
     }
 
-    private Step confirm(@Nullable UUID found) {
+    private Step adopt(@Nullable UUID found) {
         boolean hasRemains = record.history() != null || stored != LocalGroup.Stored.NOTHING;
         boolean isSame = found != null && found.equals(record.history());
-        return hasRemains && !isSame && !record.ownsFiles()
-                ? new Step.Retire()
-                : new Step.Store(record.confirmed(found));
+        return hasRemains && !isSame && !record.ownsFiles() ? new Step.Retire() : new Step.Store(record.owning(found));
     }
 
     /** The step if no other server has changed this server's view of the history. */
     private Step withoutNews() {
-        if (record.origin().isUnchecked()) {
+        if (record.origin().mayBeOutdated()) {
             if (record.origin().returns()) {
                 return groupReturn.decide();
             }
-            return isKnownAsFormerMember() ? acceptRecord() : checkMembership();
+            return isKnownAsFormerMember() ? acceptRecord() : compareMembership();
         }
         if (!record.ownsFiles() || record.history() == null) {
             return withoutHistory();
@@ -264,11 +262,11 @@ final class GroupArrival {
     }
 
     private boolean isDisowned() {
-        return record.isConfirmed() && group.disown(record.history());
+        return record.hasOwnedFiles() && group.disown(record.history());
     }
 
     private Step acceptRecord() {
-        return new Step.Store(record.with(record.origin().checked()));
+        return new Step.Store(record.with(record.origin().upToDate()));
     }
 
     /**
@@ -276,41 +274,42 @@ final class GroupArrival {
      * records of the living group lead to a server that has not joined yet, that server was a member before.
      */
     private boolean isKnownAsFormerMember() {
-        GroupMembers confirmed = facts.confirmedApplication().orElse(members);
+        GroupMembers confirmed = facts.applicationAtLeader().orElse(members);
         Set<RaftPeerId> living = Trail.ids(confirmed.all());
         if (!members.all().isEmpty()
                 || living.contains(self)
                 || isDisowned()
-                || fellows.only(living).stream().anyMatch(facts::isForeign)) {
+                || survey.only(living).stream().anyMatch(facts::isForeign)) {
             return false;
         }
         // As in historyAtFormerMembers, other former members count only if no founder is left.
-        Survey sources = founderAmong(confirmed.voters()).isPresent() ? fellows.only(living) : fellows;
-        Survey checked = sources.only(Trail.ids(sources.servers(Referral::hasCheckedRecord)));
-        if (!checked.reachedFrom(living, living).contains(self)) {
+        Survey sources = founderAmong(confirmed.voters()).isPresent() ? survey.only(living) : survey;
+        Survey upToDate = sources.only(Trail.ids(sources.servers(Referral::hasUpToDateRecord)));
+        if (!upToDate.reachedFrom(living, living).contains(self)) {
             return false;
         }
         return (record.history() == null && stored != LocalGroup.Stored.LOG)
-                || checked.only(living).only(checked.leadingTo(holdersOfOwnHistory())).stream()
+                || upToDate.only(living).only(upToDate.leadingTo(holdersOfOwnHistory())).stream()
                         .anyMatch(Referral::runsApplication);
     }
 
     /**
      * Histories cannot be compared if this log or those of the members have none yet. But no bootstrap includes a voter
-     * with an unchecked record, so a file group that has this voter is the one of its record, and may need its vote.
+     * whose record may be outdated, so a file group that has this voter is the one of its record, and may need its
+     * vote.
      */
-    private Step checkMembership() {
-        // A log with a history may have files, so a server that may still be in an earlier group cannot confirm it.
-        Survey sources = record.history() == null && record.isConfirmed() && stored != LocalGroup.Stored.NOTHING
-                ? fellows
-                : fellows.only(Trail.ids(members.all()));
+    private Step compareMembership() {
+        // A log with a history may have files, so a server that may still be in an earlier group is no witness for it.
+        Survey sources = record.history() == null && record.hasOwnedFiles() && stored != LocalGroup.Stored.NOTHING
+                ? survey
+                : survey.only(Trail.ids(members.all()));
         Predicate<Referral> counts =
-                reply -> record.history() == null || (reply.runsApplication() && reply.hasCheckedRecord());
+                reply -> record.history() == null || (reply.runsApplication() && reply.hasUpToDateRecord());
         Map<RaftPeer, Referral.View> files = viewsOfFiles(sources, counts);
         ApplicationLog log = facts.local().log();
         boolean isCaughtUp = log != null && log.isCaughtUp();
         boolean isBootstrapping = bootstrapsOf(
-                        fellows.stream().filter(Referral::runsApplication).filter(counts))
+                        survey.stream().filter(Referral::runsApplication).filter(counts))
                 .anyMatch(initial -> Trail.ids(initial.voters()).contains(self));
         if (isBootstrapping || (isCaughtUp && files.values().stream().anyMatch(view -> view.hasVoter(self)))) {
             return acceptRecord();
@@ -367,23 +366,23 @@ final class GroupArrival {
         if (!log.hasAddedAgain(self)) {
             return record.isContinuedByPending(self) && !isDisowned();
         }
-        boolean hasMissedReturn = fellows.stream()
+        boolean hasMissedReturn = survey.stream()
                 .map(reply -> reply.record().origin())
                 .anyMatch(origin -> (origin.returns() || origin.hadReturned())
                         && record.trail().endsWith(origin.founders()));
         return log.mayContinue(record.trail().changes(), self)
                 && !isDisowned()
                 && (hasMissedReturn || log.hadReached(self, record.trail().changes(), holdersOfOwnHistory()))
-                && fellows.stream()
+                && survey.stream()
                         .filter(facts::isForeign)
-                        .noneMatch(reply -> log.confirmsMoreOf(
+                        .noneMatch(reply -> log.matchesMoreOf(
                                 reply.record().trail().changes(), record.trail().changes()));
     }
 
     private static boolean isAboutToOpenLog(Referral reply) {
         return reply.runsApplication()
                 && reply.hasLog()
-                && reply.record().isConfirmed()
+                && reply.record().hasOwnedFiles()
                 && !reply.record().origin().isUndecided();
     }
 
@@ -391,7 +390,7 @@ final class GroupArrival {
 
     /** Starts without a log, beside the servers whose replies match. */
     private Step join(Predicate<Referral> isOfGroup) {
-        List<GroupMembers> known = fellows.stream()
+        List<GroupMembers> known = survey.stream()
                 .filter(isOfGroup)
                 .flatMap(reply -> Stream.ofNullable(reply.files()))
                 .map(Referral.View::members)
@@ -430,25 +429,25 @@ final class GroupArrival {
                 true);
     }
 
-    /** The record is stored first, so that other servers see the intent before this one checks the members again. */
+    /** The record is stored first, so that other servers see the intent before this one surveys the members again. */
     private Step start(List<RaftPeer> initial, boolean isEstablished) {
-        return record.ownsFiles() ? new Step.Start(initial, isEstablished) : confirm(null);
+        return record.ownsFiles() ? new Step.Start(initial, isEstablished) : adopt(null);
     }
 
     // Bootstrapping.
 
     private Step withoutHistory() {
         if (groupReturn.needsUnnamedLog()) {
-            return new Step.Store(record.confirmed(null));
+            return new Step.Store(record.owning(null));
         }
         boolean hasSeenFiles = record.ownsFiles() && stored == LocalGroup.Stored.MARKER;
-        if (hasSeenFiles || fellows.stream().anyMatch(GroupArrival::hasUnnamedFiles)) {
+        if (hasSeenFiles || survey.stream().anyMatch(GroupArrival::hasUnnamedFiles)) {
             return stored == LocalGroup.Stored.LOG ? waitFor(UNTIL_NAMED) : join(GroupArrival::hasUnnamedFiles);
         }
         if (!isMember()) {
             // A file group that began with this server may need its vote, whatever the application has done since.
-            return bootstrapsOf(fellows.stream()
-                            .filter(reply -> !reply.record().origin().isUnchecked() && isOfThisGroup(reply)))
+            return bootstrapsOf(survey.stream()
+                            .filter(reply -> !reply.record().origin().mayBeOutdated() && isOfThisGroup(reply)))
                     .filter(initial ->
                             initial.find(self) != null && !mayHideLog(initial) && !mayHideLog(facts.livingMembers()))
                     .findFirst()
@@ -457,10 +456,10 @@ final class GroupArrival {
         }
         // An invitation can also come from the leader of an earlier group.
         boolean isInvited = facts.requests().contains(Facts.Request.INVITATION)
-                && bootstrapsOf(fellows.only(Trail.ids(otherVoters())).stream())
+                && bootstrapsOf(survey.only(Trail.ids(otherVoters())).stream())
                         .noneMatch(initial -> initial.find(self) != null);
         if (isInvited && !isFounder() && stored == LocalGroup.Stored.NOTHING) {
-            boolean hasAllReplies = fellows.silent().isEmpty();
+            boolean hasAllReplies = survey.silent().isEmpty();
             if (facts.wholeLog().map(this::mayMentionLeader).orElse(true)) {
                 return mayGetEarlierLog() && !hasAllReplies ? waitFor(UNTIL_NAMED) : awaitAddition();
             }
@@ -489,11 +488,11 @@ final class GroupArrival {
 
     /** Returns true if one of these servers is silent, or has yet to find out if its log is that of the group. */
     private boolean mayHideLog(GroupMembers servers) {
-        Survey part = fellows.only(Trail.ids(servers.all()));
+        Survey part = survey.only(Trail.ids(servers.all()));
         return !part.silent().isEmpty()
                 || part.stream()
                         .anyMatch(reply -> reply.hasLog()
-                                && reply.record().origin().isUnchecked()
+                                && reply.record().origin().mayBeOutdated()
                                 && reply.record().origin().returns());
     }
 
@@ -531,10 +530,10 @@ final class GroupArrival {
     /** Each voter must show that it has no files. A bootstrapping one may only have missed the first leader. */
     private Optional<String> obstacleAtVoters() {
         for (RaftPeer voter : otherVoters()) {
-            Referral reply = fellows.replies().get(voter);
+            Referral reply = survey.replies().get(voter);
             if (reply == null) {
                 return Optional.of("for a reply of " + voter.getId() + ", which may have them already ("
-                        + fellows.silent()
+                        + survey.silent()
                                 .getOrDefault(voter, new Survey.Silence("it is new", false))
                                 .reason() + "): start that member. If it runs, check its admin address and"
                         + " its TLS. Remove it from that group only if it is permanently lost");
@@ -544,7 +543,7 @@ final class GroupArrival {
             }
             boolean hasFiles = (reply.record().ownsFiles() && reply.hasLog()) || reply.servesFiles();
             boolean isUndecided = reply.runsApplication()
-                    ? reply.record().origin().isUnchecked()
+                    ? reply.record().origin().mayBeOutdated()
                             || (hasFiles
                                     && bootstrapsOf(Stream.of(reply)).findAny().isEmpty())
                     : reply.hasTrace() || hasFiles;
@@ -557,9 +556,9 @@ final class GroupArrival {
     }
 
     private Step bootstrap() {
-        Optional<GroupMembers> begun = bootstrapsOf(otherVoters().stream().map(fellows.replies()::get))
+        Optional<GroupMembers> begun = bootstrapsOf(otherVoters().stream().map(survey.replies()::get))
                 .findFirst()
-                .or(() -> bootstrapsOf(fellows.stream().filter(this::isOfThisGroup))
+                .or(() -> bootstrapsOf(survey.stream().filter(this::isOfThisGroup))
                         .filter(initial -> initial.find(self) != null)
                         .findFirst());
         if (begun.isPresent()) {
@@ -569,15 +568,15 @@ final class GroupArrival {
                             + " those with the plugin, or restart that voter");
         }
         // Two bootstraps with different voters could both get a majority.
-        List<RaftPeer> outdated = fellows.only(Trail.ids(otherVoters()))
-                .servers(reply -> reply.hasCheckedRecord()
+        List<RaftPeer> outdated = survey.only(Trail.ids(otherVoters()))
+                .servers(reply -> reply.hasUpToDateRecord()
                         && isAboutToBootstrap(reply)
                         && !reply.record().trail().endsWith(Trail.ids(members.voters())));
         if (!outdated.isEmpty()) {
             return waitFor("until " + outdated.get(0).getId() + " has bootstrapped their group");
         }
         // Each failed election would put a stack trace into the log of the members without the plugin.
-        List<RaftPeer> without = fellows.servers(reply -> reply.source() == Referral.Source.NO_PLUGIN).stream()
+        List<RaftPeer> without = survey.servers(reply -> reply.source() == Referral.Source.NO_PLUGIN).stream()
                 .filter(members.voters()::contains)
                 .toList();
         if (2 * without.size() >= members.voters().size()) {
@@ -599,13 +598,13 @@ final class GroupArrival {
         if (isFounder()) {
             return Optional.empty();
         }
-        Optional<RaftPeer> beginning = fellows.servers(GroupArrival::isAboutToBootstrap).stream()
+        Optional<RaftPeer> beginning = survey.servers(GroupArrival::isAboutToBootstrap).stream()
                 .findFirst()
                 .or(() -> record.origin().hasJoined() ? founderAmong(members.voters()) : Optional.empty());
         if (beginning.isPresent()) {
             return Optional.of("until " + beginning.get().getId() + " has bootstrapped their group");
         }
-        List<RaftPeer> having = fellows.replies().entrySet().stream()
+        List<RaftPeer> having = survey.replies().entrySet().stream()
                 .filter(reply -> mayHaveFiles(reply.getKey(), reply.getValue()))
                 .map(Map.Entry::getKey)
                 .toList();
@@ -614,14 +613,14 @@ final class GroupArrival {
             return Optional.of("for a reply of " + Survey.names(silent) + ", which may have them:"
                     + " start that group's former members" + CALL_ALLOW);
         }
-        boolean isComplete = fellows.silent().isEmpty()
-                && fellows.stream().allMatch(Referral::hasTrace)
+        boolean isComplete = survey.silent().isEmpty()
+                && survey.stream().allMatch(Referral::hasTrace)
                 && !facts.firstVoters().isEmpty();
         if (having.isEmpty() && (isComplete || !record.origin().hasJoined())) {
             return Optional.empty();
         }
-        boolean isCertain = group.testify(fellows.only(Trail.ids(having)).replies()::containsValue);
-        boolean awaitsWitness = !having.isEmpty() && !fellows.silent().isEmpty();
+        boolean isCertain = group.testify(survey.only(Trail.ids(having)).replies()::containsValue);
+        boolean awaitsWitness = !having.isEmpty() && !survey.silent().isEmpty();
         return Optional.of("until they add this node"
                 + (record.origin().hasJoined()
                         ? ", which first started without peers, or with peers that have left"
@@ -635,15 +634,16 @@ final class GroupArrival {
 
     /**
      * A server that has joined with all peers needs no proof that the group has no files, because the program may be
-     * introducing the plugin. It still waits for the members that a fellow has seen leave, unless one lacks the plugin.
+     * introducing the plugin. It still waits for the members that the group has seen leave, unless one lacks the
+     * plugin.
      */
     private List<RaftPeer> silentFormerMembers() {
         if (record.origin().hasJoined()
                 || record.origin().founders().isEmpty()
-                || fellows.stream().anyMatch(reply -> reply.source() == Referral.Source.NO_PLUGIN)) {
+                || survey.stream().anyMatch(reply -> reply.source() == Referral.Source.NO_PLUGIN)) {
             return List.of();
         }
-        return fellows.silent().keySet().stream()
+        return survey.silent().keySet().stream()
                 .filter(server -> group.haveSeenLeave(server.getId()))
                 .toList();
     }
@@ -659,13 +659,13 @@ final class GroupArrival {
 
     private boolean mayHaveFiles(RaftPeer server, Referral reply) {
         GroupRecord other = reply.record();
-        if (other.origin().isUnchecked()) {
-            return other.state() == GroupRecord.State.SERVING || reply.awaitsCheck();
+        if (other.origin().mayBeOutdated()) {
+            return other.state() == GroupRecord.State.SERVING || reply.awaitsRecall();
         }
         boolean mayBeOfLaterGroup = reply.source() == Referral.Source.RECORD
                 && !reply.hasApplication()
                 && (record.origin().returns()
-                        || fellows.stream()
+                        || survey.stream()
                                 .anyMatch(each -> each.record().origin().returns()));
         return other.ownsFiles()
                 && (reply.hasLog() || reply.servesFiles())
@@ -683,7 +683,7 @@ final class GroupArrival {
 
     /** Another voter that may bootstrap without the replies of former members. */
     private Optional<RaftPeer> founderAmong(List<RaftPeer> voters) {
-        return fellows.servers(reply -> reply.runsApplication() && mayBeFounder(reply.record())).stream()
+        return survey.servers(reply -> reply.runsApplication() && mayBeFounder(reply.record())).stream()
                 .filter(voters::contains)
                 .findFirst();
     }

@@ -119,7 +119,7 @@ public final class GroupOwner implements AutoCloseable {
 
     /** Takes a survey, and completes with the members of the application's group; none if they are unknown. */
     public CompletableFuture<GroupMembers> wantedMembers(LocalGroup group) {
-        return survey(group).thenApply(facts -> facts.confirmedApplication().orElseGet(facts::ownMembers));
+        return survey(group).thenApply(facts -> facts.applicationAtLeader().orElseGet(facts::ownMembers));
     }
 
     /**

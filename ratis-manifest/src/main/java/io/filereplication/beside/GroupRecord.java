@@ -16,16 +16,16 @@ import org.jspecify.annotations.Nullable;
  * to it only if {@link #ownsFiles} is true, and Ratis gets their log only then.
  *
  * @param history that of this server's log, or of the log that it waits for; null if it is unknown
- * @param isConfirmed true if that history is the one of the application's group, as of the last checked log
+ * @param hasOwnedFiles true if that history was the group's when this record was last up to date
  * @param doubted the records of this server's last memberships, the oldest first, which may be about an earlier group.
- *     {@link Fellows} can restore them until the server has the group's files
- * @param pending the trail of the new log while the rest is unchecked, so that a snapshot cannot hide its members
+ *     {@link KnownMembers} can restore them until the server has the group's files
+ * @param pending the trail of the new log while the rest may be outdated, so that no snapshot hides its members
  */
 public record GroupRecord(
         State state,
         Trail trail,
         @Nullable UUID history,
-        boolean isConfirmed,
+        boolean hasOwnedFiles,
         Origin origin,
         List<GroupRecord> doubted,
         Trail pending) {
@@ -40,7 +40,7 @@ public record GroupRecord(
     public enum State {
         /** The server serves the files after each start, even without the application's group. */
         SERVING,
-        /** The server serves them again only if the application's group returns, or if another server recalls it. */
+        /** The server serves them again only if the application adds its group, or if another server recalls it. */
         UNUSED,
         /** Like {@code UNUSED}, and the server has the proof that both groups work without it. */
         LEFT
@@ -49,7 +49,8 @@ public record GroupRecord(
     /**
      * How the application's group has come to this server.
      *
-     * @param isUnchecked true if the group has a new log here, and the rest of the record may be about an earlier group
+     * @param mayBeOutdated true if the group has a new log here, and the rest of the record may be about an earlier
+     *     group
      * @param hasJoined true if other servers may have had the files before this server had the group
      * @param founders the voters with which the group was added here, or else none or those of an earlier addition
      * @param returns true if those were the last voters of the deleted group, as far as this server knows
@@ -57,7 +58,7 @@ public record GroupRecord(
      * @param firstVote the first one in an earlier log, if this server has not had its group's files since
      */
     record Origin(
-            boolean isUnchecked,
+            boolean mayBeOutdated,
             boolean hasJoined,
             Set<RaftPeerId> founders,
             boolean returns,
@@ -71,25 +72,25 @@ public record GroupRecord(
         }
 
         /** The former founders stay, because the new log may be that of the same group. */
-        Origin unchecked(Vote first) {
+        Origin inNewLog(Vote first) {
             return new Origin(true, true, founders, false, returns || hadReturned, first);
         }
 
         /** Returns true if the new log has not shown yet whether the group continues, returns, or is another one. */
         boolean isUndecided() {
-            return isUnchecked && !returns;
+            return mayBeOutdated && !returns;
         }
 
         boolean hasReturnedTo(Set<RaftPeerId> voters) {
             return (returns || hadReturned) && founders.equals(voters);
         }
 
-        Origin checked() {
+        Origin upToDate() {
             return new Origin(false, hasJoined, founders, returns, hadReturned, firstVote);
         }
 
         Origin withoutReturn() {
-            return new Origin(isUnchecked, hasJoined, founders, false, false, Vote.NONE);
+            return new Origin(mayBeOutdated, hasJoined, founders, false, false, Vote.NONE);
         }
     }
 
@@ -114,7 +115,7 @@ public record GroupRecord(
         if (ownsFiles()) {
             return Vote.NONE;
         }
-        boolean hasVoted = origin.returns() || (!origin.isUnchecked() && hasBegunAnew());
+        boolean hasVoted = origin.returns() || (!origin.mayBeOutdated() && hasBegunAnew());
         return hasVoted && origin.firstVote().equals(Vote.NONE)
                 ? new Vote(origin.founders(), trail.changes().hashCode(), origin.returns())
                 : origin.firstVote();
@@ -129,7 +130,7 @@ public record GroupRecord(
     }
 
     boolean ownsFiles() {
-        return isConfirmed && !origin.isUnchecked();
+        return hasOwnedFiles && !origin.mayBeOutdated();
     }
 
     /** Returns true if a record that does not {@linkplain #ownsFiles own files} may have had an earlier group. */
@@ -142,7 +143,7 @@ public record GroupRecord(
         Vote first = origin.firstVote();
         boolean hasFounded = (origin.founders().contains(self) && hasBegunAnew())
                 || (first.founders().contains(self) && !first.returns());
-        return other.equals(history) && !isConfirmed && doubted.isEmpty() && hasFounded;
+        return other.equals(history) && !hasOwnedFiles && doubted.isEmpty() && hasFounded;
     }
 
     /** Returns true if the new log has shown this membership and its end, even if a snapshot covers both now. */
@@ -156,33 +157,33 @@ public record GroupRecord(
     }
 
     GroupRecord in(State next) {
-        return new GroupRecord(next, trail, history, isConfirmed, origin, doubted, pending);
+        return new GroupRecord(next, trail, history, hasOwnedFiles, origin, doubted, pending);
     }
 
     GroupRecord with(Trail next) {
-        return new GroupRecord(state, next, history, isConfirmed, origin, doubted, pending);
+        return new GroupRecord(state, next, history, hasOwnedFiles, origin, doubted, pending);
     }
 
     GroupRecord with(Origin next) {
-        return new GroupRecord(state, trail, history, isConfirmed, next, doubted, pending);
+        return new GroupRecord(state, trail, history, hasOwnedFiles, next, doubted, pending);
     }
 
     GroupRecord doubting(List<GroupRecord> next) {
-        return new GroupRecord(state, trail, history, isConfirmed, origin, next, pending);
+        return new GroupRecord(state, trail, history, hasOwnedFiles, origin, next, pending);
     }
 
     GroupRecord withPending(Trail next) {
-        return new GroupRecord(state, trail, history, isConfirmed, origin, doubted, next);
+        return new GroupRecord(state, trail, history, hasOwnedFiles, origin, doubted, next);
     }
 
     GroupRecord withHistory(@Nullable UUID next) {
-        return new GroupRecord(state, trail, next, isConfirmed, origin, doubted, pending);
+        return new GroupRecord(state, trail, next, hasOwnedFiles, origin, doubted, pending);
     }
 
     /** The application's group has the history {@code found}, or begins a new one if that is null. */
-    GroupRecord confirmed(@Nullable UUID found) {
+    GroupRecord owning(@Nullable UUID found) {
         boolean continues = found != null && found.equals(history);
-        if (origin.isUnchecked() && !continues) {
+        if (origin.mayBeOutdated() && !continues) {
             return new GroupRecord(state, Trail.EMPTY, found, true, Origin.JOINED, List.of(), pending);
         }
         return new GroupRecord(
@@ -190,7 +191,7 @@ public record GroupRecord(
                 continues ? trail.withFormer() : trail.withoutFormer(),
                 found,
                 true,
-                origin.checked(),
+                origin.upToDate(),
                 List.of(),
                 pending);
     }
@@ -217,10 +218,10 @@ public record GroupRecord(
      * @param mayBeAnother false if the application has fixed the files of the group
      */
     GroupRecord onNewLog(boolean mayBeAnother) {
-        boolean isUsed = isConfirmed || history != null || !trail.addresses().isEmpty();
+        boolean isUsed = hasOwnedFiles || history != null || !trail.addresses().isEmpty();
         return with(trail.inNewLog())
                 .withPending(Trail.EMPTY)
-                .with(isUsed && mayBeAnother ? origin.unchecked(firstVote()) : Origin.JOINED);
+                .with(isUsed && mayBeAnother ? origin.inNewLog(firstVote()) : Origin.JOINED);
     }
 
     /**
@@ -264,14 +265,14 @@ public record GroupRecord(
         }
         if (isRemoved && !hadCaughtUp() && !hasBecomeMember(self, log)) {
             // If this server was a member after all, deleteFiles must not take the group for a deleted one.
-            return log.mayHideMembership() ? with(trail.withUncertain(log.fellowsOf(self, -1))) : this;
+            return log.mayHideMembership() ? with(trail.withUncertain(log.peersOf(self, -1))) : this;
         }
-        GroupRecord next = origin.isUndecided() ? checked(self, log, isRemoved) : this;
-        if (next.origin.isUnchecked() && !isRemoved) {
+        GroupRecord next = origin.isUndecided() ? comparedWithLog(self, log, isRemoved) : this;
+        if (next.origin.mayBeOutdated() && !isRemoved) {
             return log.isCaughtUp() ? next.withPending(pending.with(log, self)) : next;
         }
         Trail seen = next.trail.followedBy(pending).with(log, self);
-        // Two groups can make the same change at the same index. That change then confirms only the newer record.
+        // Two groups can make the same change at the same index. That change then counts only for the newer record.
         return next.with(seen)
                 .withPending(Trail.EMPTY)
                 .with(next.originIn(self, log))
@@ -298,7 +299,7 @@ public record GroupRecord(
     }
 
     /** Finds out if the rest of this record is about the group that has this log. */
-    private GroupRecord checked(RaftPeerId self, ApplicationLog log, boolean isRemoved) {
+    private GroupRecord comparedWithLog(RaftPeerId self, ApplicationLog log, boolean isRemoved) {
         // The start of a replay can look like a return, but a server that joins is never its own only peer.
         boolean isComplete = log.isCaughtUp() || isRemoved;
         Set<RaftPeerId> founders = log.foundersWith(self);
@@ -316,26 +317,26 @@ public record GroupRecord(
             Trail claimed = trail.mayReturn() ? trail : Trail.EMPTY;
             boolean continues = log.hadReached(self, claimed.changes(), Set.of(self))
                     || trail.endsWith(Trail.ids(log.firstVoters()));
-            return continues && !needsWitness() ? with(origin.checked()) : ofEarlierGroup(self);
+            return continues && !needsWitness() ? with(origin.upToDate()) : ofEarlierGroup(self);
         }
         if (log.hasAlwaysHad(self) && Trail.ids(log.firstVoters()).contains(self)) {
             return withoutClaims().ofEarlierGroup(self); // A founder has no doubt.
         }
         if (isContinuedByPending(self) && !needsWitness() && !log.hasAddedAgain(self)) {
-            return isRemoved ? with(origin.checked()) : this;
+            return isRemoved ? with(origin.upToDate()) : this;
         }
         // A snapshot or a return can hide an earlier membership, so GroupArrival asks the other servers.
-        return isConfirmed && !log.hasAlwaysHad(self) && !isRemoved ? this : ofEarlierGroup(self);
+        return hasOwnedFiles && !log.hasAlwaysHad(self) && !isRemoved ? this : ofEarlierGroup(self);
     }
 
-    /** Begins the record of another group. This one stays among the doubted ones if the group could confirm it. */
+    /** Begins the record of another group. This one stays among the doubted ones if the group may remember it. */
     GroupRecord ofEarlierGroup(RaftPeerId self) {
         List<GroupRecord> more = new ArrayList<>(doubted);
         if (trail.hasLastVoter(self)) {
             // A removal that only the group remembers may end this membership, so it proves no older one.
             more.replaceAll(older -> older.with(older.trail.withoutLastVoters()));
         }
-        boolean claimsFiles = isConfirmed && history != null && trail.mayReturn();
+        boolean claimsFiles = hasOwnedFiles && history != null && trail.mayReturn();
         boolean mayLeadToFiles = !trail.removals().isEmpty();
         if ((claimsFiles || mayLeadToFiles || origin.hadReturned()) && more.size() < MAX_DOUBTED) {
             more.add(doubting(List.of()).withPending(Trail.EMPTY));
@@ -349,8 +350,8 @@ public record GroupRecord(
                 state,
                 trail.continuing(older.trail),
                 history,
-                isConfirmed || older.isConfirmed,
-                origin.equals(Origin.JOINED) ? older.origin.checked() : origin,
+                hasOwnedFiles || older.hasOwnedFiles,
+                origin.equals(Origin.JOINED) ? older.origin.upToDate() : origin,
                 doubted.stream().filter(each -> !each.equals(older)).toList(),
                 pending);
     }
@@ -365,8 +366,13 @@ public record GroupRecord(
                 .filter(voter -> founders.contains(voter.getId()))
                 .count();
         boolean haveLeft = !founders.isEmpty() && log.isCaughtUp() && 2 * staying <= founders.size();
-        boolean hasJoined = (origin.hasJoined() && !isFounder) || (haveLeft && !isConfirmed);
+        boolean hasJoined = (origin.hasJoined() && !isFounder) || (haveLeft && !hasOwnedFiles);
         return new Origin(
-                origin.isUnchecked(), hasJoined, founders, origin.returns(), origin.hadReturned(), origin.firstVote());
+                origin.mayBeOutdated(),
+                hasJoined,
+                founders,
+                origin.returns(),
+                origin.hadReturned(),
+                origin.firstVote());
     }
 }

@@ -18,16 +18,16 @@ final class GroupReturn {
     private final RaftPeerId self;
     private final GroupRecord record;
     private final boolean hasLog;
-    private final Fellows group;
-    private final Survey fellows;
+    private final KnownMembers group;
+    private final Survey survey;
 
-    GroupReturn(Facts facts, Fellows group) {
+    GroupReturn(Facts facts, KnownMembers group) {
         this.facts = facts;
         this.self = facts.self();
         this.record = facts.record();
         this.hasLog = facts.local().stored() == LocalGroup.Stored.LOG;
         this.group = group;
-        this.fellows = group.survey();
+        this.survey = group.survey();
     }
 
     Step decide() {
@@ -41,7 +41,7 @@ final class GroupReturn {
     /** All founders agree to a second return, even if they would have outvoted this server on the first one. */
     private Optional<Step> objectionToFirstVote() {
         Vote first = record.origin().firstVote();
-        if (!first.returns() || !record.isConfirmed() || record.history() == null) {
+        if (!first.returns() || !record.hasOwnedFiles() || record.history() == null) {
             return Optional.empty();
         }
         Survey founders = Objects.requireNonNull(facts.survey()).only(first.founders());
@@ -79,21 +79,21 @@ final class GroupReturn {
         GroupRecord other = reply.record();
         boolean hasLeft = !reply.hasApplication() && other.origin().founders().equals(vote.founders());
         return other.origin().firstVote().equals(vote.opposite())
-                || (hasLeft && other.hasBegunAnew() && !other.isConfirmed());
+                || (hasLeft && other.hasBegunAnew() && !other.hasOwnedFiles());
     }
 
     /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */
     private Step countVotes(Set<RaftPeerId> founders) {
         int agreeing = founders.contains(self) ? 1 : 0;
         List<RaftPeer> undecided = new ArrayList<>();
-        for (RaftPeer silent : fellows.only(founders).silent().keySet()) {
+        for (RaftPeer silent : survey.only(founders).silent().keySet()) {
             if (isWaived(silent)) {
                 agreeing++;
             } else {
                 undecided.add(silent);
             }
         }
-        for (Map.Entry<RaftPeer, Referral> each : fellows.replies().entrySet()) {
+        for (Map.Entry<RaftPeer, Referral> each : survey.replies().entrySet()) {
             Referral reply = each.getValue();
             if (backsAnotherLog(reply)) {
                 continue;
@@ -105,13 +105,13 @@ final class GroupReturn {
             } else if (agrees && founders.contains(each.getKey().getId())) {
                 agreeing++;
             } else if (reply.record().trail().endsWith(founders)
-                    && (!reply.runsApplication() || origin.isUnchecked())) {
+                    && (!reply.runsApplication() || origin.mayBeOutdated())) {
                 undecided.add(each.getKey());
             }
         }
         undecided.removeIf(server -> !founders.contains(server.getId()));
         if (2 * agreeing > founders.size()) {
-            return new Step.Store(record.with(record.origin().checked()));
+            return new Step.Store(record.with(record.origin().upToDate()));
         }
         return 2 * (agreeing + undecided.size()) > founders.size()
                 ? waitFor(undecided, "add that group there")
@@ -127,7 +127,7 @@ final class GroupReturn {
     private GroupRecord afterFailedReturn(Set<RaftPeerId> founders) {
         boolean hasLeftNewGroup = founders.contains(self)
                 && !record.trail().endsWith(founders)
-                && fellows.stream()
+                && survey.stream()
                         .anyMatch(reply -> reply.record().origin().founders().equals(founders));
         return hasLeftNewGroup ? record.withoutClaims().ofEarlierGroup(self) : record.withoutReturn();
     }
@@ -156,7 +156,7 @@ final class GroupReturn {
         return log == null
                 ? record.trail().sharesRemovalOf(server, other)
                         || record.trail().sharesRemovalOf(self, other)
-                : !log.hasAlwaysHad(server) || log.confirmsMoreOf(other.changes(), Trail.EMPTY.changes());
+                : !log.hasAlwaysHad(server) || log.matchesMoreOf(other.changes(), Trail.EMPTY.changes());
     }
 
     /**
@@ -166,15 +166,15 @@ final class GroupReturn {
     private boolean backsAnotherLog(Referral reply) {
         UUID expected = reply.record().history();
         return expectsAnotherHistory(reply)
-                && fellows.stream()
+                && survey.stream()
                         .filter(Referral::hasLog)
                         .anyMatch(each -> Objects.equals(expected, each.record().history()));
     }
 
-    /** Unlike {@link Facts#isForeign}, this also compares records that are not checked yet. */
+    /** Unlike {@link Facts#isForeign}, this also compares records that may be outdated. */
     private boolean expectsAnotherHistory(Referral reply) {
-        UUID own = hasLog && record.isConfirmed() ? record.history() : null;
-        UUID other = reply.record().isConfirmed() ? reply.record().history() : null;
+        UUID own = hasLog && record.hasOwnedFiles() ? record.history() : null;
+        UUID other = reply.record().hasOwnedFiles() ? reply.record().history() : null;
         return own != null && other != null && !own.equals(other);
     }
 
@@ -184,10 +184,10 @@ final class GroupReturn {
      */
     boolean awaitsSilentFounder() {
         GroupRecord.Origin origin = record.origin();
-        return origin.isUnchecked()
+        return origin.mayBeOutdated()
                 && origin.returns()
                 && hasLog
-                && !fellows.only(origin.founders()).silent().isEmpty();
+                && !survey.only(origin.founders()).silent().isEmpty();
     }
 
     /**
@@ -199,7 +199,7 @@ final class GroupReturn {
         if (log == null || !hasLog || record.history() != null || !log.hasAlwaysHad(self)) {
             return false;
         }
-        return fellows.only(Trail.ids(log.firstVoters())).stream()
+        return survey.only(Trail.ids(log.firstVoters())).stream()
                 .filter(reply -> reply.runsApplication() && reply.record().ownsFiles())
                 .filter(reply -> reply.record().origin().hasReturnedTo(Trail.ids(log.firstVoters())))
                 .flatMap(reply -> Stream.ofNullable(reply.files()))
@@ -211,12 +211,12 @@ final class GroupReturn {
     Optional<Set<RaftPeerId>> foundersThatAwaitThisServer() {
         Set<RaftPeerId> first = Trail.ids(facts.firstVoters());
         Stream<Referral> members =
-                fellows.only(Trail.ids(facts.ownMembers().all())).stream().filter(Referral::runsApplication);
-        Stream<Referral> firstVoters = fellows.only(first).stream()
+                survey.only(Trail.ids(facts.ownMembers().all())).stream().filter(Referral::runsApplication);
+        Stream<Referral> firstVoters = survey.only(first).stream()
                 .filter(reply -> reply.record().origin().hasReturnedTo(first));
         return Stream.concat(members, firstVoters)
                 .map(reply -> reply.record().origin())
-                .filter(origin -> origin.isUnchecked() && origin.returns())
+                .filter(origin -> origin.mayBeOutdated() && origin.returns())
                 .map(GroupRecord.Origin::founders)
                 .filter(founders -> founders.contains(self) && record.trail().endsWith(founders))
                 .findFirst();

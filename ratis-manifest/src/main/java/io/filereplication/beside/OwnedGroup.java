@@ -277,7 +277,7 @@ final class OwnedGroup {
         Step step = rules.apply(facts);
         if (step instanceof Step.Wait || step instanceof Step.Rest) {
             publish(facts, step instanceof Step.Wait wait ? wait.reason() : null);
-            // A deletion is still open only if it waits for a survey, or if the group has returned.
+            // A deletion is still open only if it waits for a survey, or if the server has the group again.
             due.stream()
                     .filter(call -> call.deletion().isEmpty() || !facts.isLeaving())
                     .forEach(call -> end(call, facts, Optional.of("the server has that group again")));
@@ -330,7 +330,7 @@ final class OwnedGroup {
         }
         if (step instanceof Step.UndoArrival) {
             target.forgetLastLog();
-            return store(stored, stored.with(stored.origin().checked()));
+            return store(stored, stored.with(stored.origin().upToDate()));
         }
         if (step instanceof Step.Retire) {
             target.retireRoot(stored.history());

@@ -47,8 +47,9 @@ import org.slf4j.LoggerFactory;
  * change.17=1862435083
  * </pre>
  *
- * <p>Release 0.7.0 knows only the first four keys, and drops the others when it writes the file. It also reads the
- * marker {@code <group>.joined}, so that part of the record stays a file of its own.
+ * <p>The key {@code confirmed} is {@link GroupRecord#hasOwnedFiles}, and {@code unchecked} marks a record that may be
+ * outdated. Release 0.7.0 knows only the first four keys, and drops the others when it writes the file. It also reads
+ * the marker {@code <group>.joined}, so that part of the record stays a file of its own.
  */
 public final class RecordFormat {
     private static final Logger LOG = LoggerFactory.getLogger(RecordFormat.class);
@@ -90,9 +91,9 @@ public final class RecordFormat {
                 stored.state(),
                 stored.trail(),
                 stored.history() != null ? stored.history() : directories.historyInLog(),
-                stored.isConfirmed(),
+                stored.hasOwnedFiles(),
                 new Origin(
-                        origin.isUnchecked(),
+                        origin.mayBeOutdated(),
                         directories.hasJoined(),
                         origin.founders(),
                         origin.returns(),
@@ -119,7 +120,7 @@ public final class RecordFormat {
         directories.setJoined(record.origin().hasJoined());
     }
 
-    /** An earlier release uses each log that it has, so its files count as confirmed. */
+    /** An earlier release uses each log that it has, so its record owns the files. */
     static GroupRecord ofEarlierRelease(Collection<RaftPeer> servers, boolean hasFiles, @Nullable UUID history) {
         Trail trail = new Trail(-1, Map.of(), Set.of(), null, new TreeMap<>(), Witnesses.NONE, Set.of())
                 .with(servers)
@@ -261,12 +262,12 @@ public final class RecordFormat {
     private static Properties toProperties(GroupRecord record) {
         Properties stored = toProperties(record.trail());
         stored.setProperty("state", (record.state() == State.LEFT ? State.UNUSED : record.state()).name());
-        stored.setProperty(CONFIRMED, Boolean.toString(record.isConfirmed()));
+        stored.setProperty(CONFIRMED, Boolean.toString(record.hasOwnedFiles()));
         if (record.history() != null) {
             stored.setProperty("history", record.history().toString());
         }
         setFlag(stored, "left", record.state() == State.LEFT);
-        setFlag(stored, "unchecked", record.origin().isUnchecked());
+        setFlag(stored, "unchecked", record.origin().mayBeOutdated());
         setFlag(stored, "returns", record.origin().returns());
         setFlag(stored, "had-returned", record.origin().hadReturned());
         setIds(stored, FOUNDER, record.origin().founders());

@@ -94,13 +94,13 @@ public record Referral(
     }
 
     /** Returns true if the server knows whether its files belong to its last group with this id. */
-    boolean hasCheckedRecord() {
-        return source == Source.RECORD && !record.origin().isUnchecked();
+    boolean hasUpToDateRecord() {
+        return source == Source.RECORD && !record.origin().mayBeOutdated();
     }
 
-    /** Returns true if the server rests with an unchecked record, which it checks only on a recall. */
-    boolean awaitsCheck() {
-        return record.state() == GroupRecord.State.UNUSED && record.origin().isUnchecked();
+    /** Returns true if the server rests with a record that may be outdated, which only a recall changes. */
+    boolean awaitsRecall() {
+        return record.state() == GroupRecord.State.UNUSED && record.origin().mayBeOutdated();
     }
 
     /** The history of the last group that the server has had with this id; null if it is unknown. */

@@ -91,6 +91,6 @@ public sealed interface Step {
     /** Ends an attempt to delete the files. {@code reason} is a clause. */
     record Keep(String reason) implements Step {}
 
-    /** Nothing is left to do until the group returns, or a caller or another server has a request. */
+    /** Nothing is left to do until the group is added again, or a caller or another server has a request. */
     record Rest() implements Step {}
 }

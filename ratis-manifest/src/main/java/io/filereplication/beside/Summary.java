@@ -91,7 +91,7 @@ public final class Summary {
         }
         if (Replica.leads(facts.local().files())
                 && facts.survey() != null
-                && facts.confirmedApplication().isEmpty()) {
+                && facts.applicationAtLeader().isEmpty()) {
             return "No leader of the application's group confirms its members: start the servers that are down";
         }
         return obstacle.isEmpty() ? Following.CHANGING : obstacle;
@@ -114,7 +114,7 @@ public final class Summary {
         if (closed.role() != RaftPeerRole.LEADER && closed.role() != RaftPeerRole.CANDIDATE) {
             return false;
         }
-        Optional<GroupMembers> confirmed = facts.confirmedApplication();
+        Optional<GroupMembers> confirmed = facts.applicationAtLeader();
         if (confirmed.isPresent() || closed.role() == RaftPeerRole.LEADER) {
             return facts.survey() == null || confirmed.orElse(closed.members()).find(facts.self()) == null;
         }

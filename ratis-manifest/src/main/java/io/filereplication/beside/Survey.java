@@ -78,7 +78,7 @@ record Survey(Map<RaftPeer, Referral> replies, Map<RaftPeer, Silence> silent) {
             Referral reply = byId.get(server);
             if (reached.add(server) && reply != null && (reply.runsApplication() || !members.contains(server))) {
                 pending.addAll(Trail.ids(reply.members()));
-                if (!reply.record().origin().isUnchecked()) {
+                if (!reply.record().origin().mayBeOutdated()) {
                     pending.addAll(reply.record().trail().current());
                 } else if (reply.record().origin().returns()) {
                     pending.addAll(reply.record().origin().founders());
@@ -91,7 +91,7 @@ record Survey(Map<RaftPeer, Referral> replies, Map<RaftPeer, Silence> silent) {
     /** Returns {@code holders}, and each server whose {@link Witnesses} lead to them. */
     Set<RaftPeerId> leadingTo(Set<RaftPeerId> holders) {
         Set<RaftPeerId> leading = new HashSet<>(holders);
-        Predicate<Referral> leads = reply -> !reply.record().origin().isUnchecked()
+        Predicate<Referral> leads = reply -> !reply.record().origin().mayBeOutdated()
                 && reply.record().trail().witnesses().includeOneOf(leading);
         boolean hasGrown = true;
         while (hasGrown) {

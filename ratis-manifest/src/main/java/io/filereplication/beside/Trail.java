@@ -122,7 +122,7 @@ record Trail(
 
     /** Adds everything that a log of the application's group shows. */
     Trail with(ApplicationLog log, RaftPeerId self) {
-        Trail seen = with(log.fellowsOf(self, index)).withEvidence(log.witnessesSince(index), log.removalsSince(index));
+        Trail seen = with(log.peersOf(self, index)).withEvidence(log.witnessesSince(index), log.removalsSince(index));
         return log.configurations().isEmpty()
                 ? seen
                 : seen.withHiddenRemovals(log).endingWith(log);
@@ -247,7 +247,7 @@ record Trail(
     /**
      * Forgets the servers, because only those since the configuration at {@code from} still matter.
      *
-     * @param needed the servers that are still only in the file group, whose removals may still have to confirm their
+     * @param needed the servers that are still only in the file group, whose removals may still have to restore their
      *     records
      */
     Trail since(long from, Set<RaftPeerId> needed) {

@@ -9,7 +9,15 @@
  * <p>An application can move or delete its group faster than the files follow, and can use its id again. Each server
  * therefore stores a {@code GroupRecord} with the history of its files and the members that it has seen, and sends that
  * record to other servers, even after both groups have left. Consecutive configurations share a member, so these
- * referrals lead from either group to the other one.
+ * <i>referrals</i> lead from either group to the other one. A <i>survey</i> collects them. These words recur:
+ *
+ * <ul>
+ *   <li>An <i>earlier group</i> is a deleted group that had the same id. A record may be <i>outdated</i>, that is,
+ *       about an earlier group, from the moment at which the application adds its group without a log.
+ *   <li>The <i>founders</i> are the voters with which a log of the application's group begins. Other servers join.
+ *   <li>A deleted group and its files <i>return</i> if the application adds it to exactly its last voters again.
+ *   <li>A leader <i>confirms</i> the members of its group if it has committed them, and is not changing them.
+ * </ul>
  */
 @io.filereplication.Internal
 @org.jspecify.annotations.NullMarked

@@ -90,7 +90,7 @@ final class FakeServer {
     private Step nextStep(Facts facts) {
         GroupRecord record = facts.record();
         if (isEarlierRelease && filesLog != null && !record.ownsFiles()) {
-            return new Step.Store(record.confirmed(record.history()));
+            return new Step.Store(record.owning(record.history()));
         }
         Step step = cluster.rules.apply(facts);
         if (!(step instanceof Step.Wait) || cluster.isVerbose) {

@@ -44,12 +44,12 @@ class GroupArrivalTest {
 
     private static Referral bootstrapping(RaftPeer... members) {
         Referral.View files = new Referral.View(voters(members), false, List.of(), false);
-        return new Referral(Referral.Source.RECORD, GroupRecord.NONE.confirmed(null), false, true, APPLICATION, files);
+        return new Referral(Referral.Source.RECORD, GroupRecord.NONE.owning(null), false, true, APPLICATION, files);
     }
 
     private static Referral established(Referral.Source source, RaftPeer... members) {
         Referral.View files = members.length == 0 ? null : new Referral.View(voters(members), false, List.of(), true);
-        return new Referral(source, GroupRecord.NONE.confirmed(HISTORY), true, true, APPLICATION, files);
+        return new Referral(source, GroupRecord.NONE.owning(HISTORY), true, true, APPLICATION, files);
     }
 
     private static Referral established(RaftPeer... members) {
@@ -112,7 +112,7 @@ class GroupArrivalTest {
     /** The leader of the earlier group could fill a log that has neither members nor a history. */
     @Test
     void aServerThatHadAnEarlierGroupJoinsOnlyFilesWhoseHistoryIsNamed() {
-        Referral unnamed = established(N2, N3).with(GroupRecord.NONE.confirmed(null));
+        Referral unnamed = established(N2, N3).with(GroupRecord.NONE.owning(null));
         GroupRecord earlier = GroupRecord.NONE.withHistory(HISTORY);
 
         assertThat(decide(unnamed, SILENT)).isEqualTo(new Step.Start(List.of(), true));
@@ -133,9 +133,9 @@ class GroupArrivalTest {
     @Test
     void aMemberWithoutALogTakesTheHistoryOfAFormerMemberThatWasRecovered() {
         UUID recovered = new UUID(9, 9);
-        GroupRecord waiting = GroupRecord.NONE.onNewLog(true).confirmed(HISTORY);
+        GroupRecord waiting = GroupRecord.NONE.onNewLog(true).owning(HISTORY);
         GroupRecord ofSurvivor =
-                GroupRecord.NONE.with(Trail.EMPTY.with(List.of(N1))).confirmed(recovered);
+                GroupRecord.NONE.with(Trail.EMPTY.with(List.of(N1))).owning(recovered);
         Referral survivor = new Referral(Referral.Source.RECORD, ofSurvivor, true, false, null, null);
         var member = new Replica(Replica.Phase.SETTLED, voters(N1), 9, RaftPeerRole.LEADER, false);
         var local = new LocalGroup.Inspection(
@@ -177,12 +177,12 @@ class GroupArrivalTest {
     void theLeaderOfAnEarlierGroupDoesNotReleaseAVoterOfABootstrap() {
         Referral.View leading = new Referral.View(voters(N3), true, List.of(), true);
         Referral earlier =
-                new Referral(Referral.Source.RECORD, GroupRecord.NONE.confirmed(HISTORY), true, false, null, leading);
+                new Referral(Referral.Source.RECORD, GroupRecord.NONE.owning(HISTORY), true, false, null, leading);
         var files = new Replica(Replica.Phase.RUNNING, voters(N1, N2), -1, RaftPeerRole.FOLLOWER, false);
         var local = new LocalGroup.Inspection(
                 null, false, null, LocalGroup.Parts.OPEN, LocalGroup.Stored.LOG, files, null, false);
         Function<Referral, Optional<String>> reasonToServe = ofN2 -> Departure.reasonToServe(
-                facts(local, GroupRecord.NONE.confirmed(null), new Survey(Map.of(N2, ofN2, N3, earlier), Map.of())));
+                facts(local, GroupRecord.NONE.owning(null), new Survey(Map.of(N2, ofN2, N3, earlier), Map.of())));
 
         assertThat(reasonToServe.apply(bootstrapping(N1, N2))).contains("that group is still on n2");
         assertThat(reasonToServe.apply(established())).isEmpty();

@@ -42,9 +42,9 @@ class GroupSimulationTest {
         ANY_LOG_IS_OPENED(
                 "Rule 4",
                 2,
-                facts -> facts.record().origin().isUnchecked()
+                facts -> facts.record().origin().mayBeOutdated()
                         ? new Step.Store(
-                                facts.record().with(facts.record().origin().checked()))
+                                facts.record().with(facts.record().origin().upToDate()))
                         : NextStep.of(facts)),
         ANY_LEADER_PROVES("Rule 5", 10_820, facts -> NextStep.of(withRepliesOfOwnHistory(facts))),
         SILENT_SERVERS_ARE_IGNORED("Rule 5", 135, facts -> NextStep.of(withForce(facts))),

@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
  * a return. It then {@link GroupRecord#doubted doubts} its record. That record counts again if the group remembers the
  * same removal. Each server also applies this rule to the replies of the others, so nobody bootstraps too early.
  */
-final class Fellows {
+final class KnownMembers {
     private final RaftPeerId self;
     private final GroupRecord own;
     private final Set<RaftPeerId> members;
@@ -28,16 +28,16 @@ final class Fellows {
 
     private final Survey survey;
 
-    private Fellows(Facts facts, Survey all) {
+    private KnownMembers(Facts facts, Survey all) {
         GroupRecord.Origin origin = facts.record().origin();
         this.self = facts.self();
         this.own = facts.record();
         this.members = Trail.ids(facts.livingMembers().all());
-        this.trail = origin.isUnchecked() ? trailOfLog(facts) : facts.record().trail();
+        this.trail = origin.mayBeOutdated() ? trailOfLog(facts) : facts.record().trail();
 
         Set<RaftPeerId> first = new HashSet<>(members);
         first.addAll(Trail.ids(facts.fromLog()));
-        if (!origin.isUnchecked()) {
+        if (!origin.mayBeOutdated()) {
             first.addAll(trail.current());
         } else if (origin.returns()) {
             first.addAll(origin.founders());
@@ -55,19 +55,19 @@ final class Fellows {
     }
 
     /** Needs a survey. */
-    static Fellows of(Facts facts) {
+    static KnownMembers of(Facts facts) {
         return of(facts, Objects.requireNonNull(facts.survey()));
     }
 
-    /** A record that counts again can lead to further servers, and confirm further records. */
-    private static Fellows of(Facts facts, Survey all) {
-        Fellows fellows = new Fellows(facts, all);
+    /** A record that counts again can lead to further servers, and restore further records. */
+    private static KnownMembers of(Facts facts, Survey all) {
+        KnownMembers known = new KnownMembers(facts, all);
         Map<RaftPeer, Referral> replies = new LinkedHashMap<>(all.replies());
-        replies.replaceAll((server, reply) -> reply.with(fellows.restore(server.getId(), reply.record())));
-        return replies.equals(all.replies()) ? fellows : of(facts, new Survey(replies, all.silent()));
+        replies.replaceAll((server, reply) -> reply.with(known.restore(server.getId(), reply.record())));
+        return replies.equals(all.replies()) ? known : of(facts, new Survey(replies, all.silent()));
     }
 
-    /** The replies of the fellows. They may include those of a server that the group has listed but never reached. */
+    /** The replies of the members. They may include those of a server that the group has listed but never reached. */
     Survey survey() {
         return survey;
     }
@@ -100,15 +100,15 @@ final class Fellows {
                         reply.record().trail().changes().get(0L));
     }
 
-    /** Returns the server's record with one doubted record less, or unchanged if the group confirms none. */
+    /** Returns the server's record with one doubted record less, or unchanged if the group remembers none. */
     GroupRecord restore(RaftPeerId server, GroupRecord record) {
-        if (record.origin().isUnchecked()) {
+        if (record.origin().mayBeOutdated()) {
             return record;
         }
         return record.doubted().stream()
                 .filter(doubted ->
                         rememberRemoval(server, doubted.trail()) || rememberEnd(server, doubted.trail(), record))
-                .filter(doubted -> !doubted.isConfirmed() || !disown(doubted.history()))
+                .filter(doubted -> !doubted.hasOwnedFiles() || !disown(doubted.history()))
                 .findFirst()
                 .map(record::restoring)
                 .orElse(record);
@@ -140,16 +140,16 @@ final class Fellows {
             // Release 0.7.0 has stored no changes, and the group may never have reached a founder.
             return wasMember
                     && survey.silent().isEmpty()
-                    && survey.only(members).stream().allMatch(Referral::hasCheckedRecord)
+                    && survey.only(members).stream().allMatch(Referral::hasUpToDateRecord)
                     && !anyRecord(each -> each.origin().founders().contains(server));
         }
         return claimed.changes().higherKey(snapshot) == null
                 && anyRecord(each -> each.trail().hasLastChangeOf(claimed));
     }
 
-    /** A member that has yet to check its record may have a better claim than a doubted one. */
+    /** A member whose record may be outdated can have a better claim than a doubted one. */
     private boolean mayKnowFiles() {
-        Predicate<GroupRecord> namesFiles = each -> each.isConfirmed() && each.history() != null;
+        Predicate<GroupRecord> namesFiles = each -> each.hasOwnedFiles() && each.history() != null;
         Survey possibleMembers = members.isEmpty() ? survey : survey.only(members);
         return namesFiles.test(own)
                 || anyRecord(namesFiles)
@@ -173,30 +173,30 @@ final class Fellows {
                 > missed);
     }
 
-    private static boolean hasReturnedWithout(RaftPeerId server, Trail claimed, GroupRecord fellow) {
-        GroupRecord.Origin origin = fellow.origin();
+    private static boolean hasReturnedWithout(RaftPeerId server, Trail claimed, GroupRecord other) {
+        GroupRecord.Origin origin = other.origin();
         return origin.returns()
                 && !origin.founders().contains(server)
                 && (claimed.endsWith(origin.founders())
-                        || !fellow.trail().removalsAfter(claimed, server).isEmpty());
+                        || !other.trail().removalsAfter(claimed, server).isEmpty());
     }
 
-    /** Returns true if a fellow was a member together with {@code server}, and knows of its removal. */
+    /** Returns true if another server was a member together with {@code server}, and knows of its removal. */
     boolean haveSeenLeave(RaftPeerId server) {
         return anyRecord(
                 each -> each.trail().current().contains(server) && each.trail().hasRemovalOf(server));
     }
 
-    /** Includes this server's own record. Only checked records of this group count. */
+    /** Includes this server's own record. Only up-to-date records of this group count. */
     private boolean anyRecord(Predicate<GroupRecord> wanted) {
-        return (!own.origin().isUnchecked() && wanted.test(own))
-                || testify(reply -> reply.hasCheckedRecord() && wanted.test(reply.record()));
+        return (!own.origin().mayBeOutdated() && wanted.test(own))
+                || testify(reply -> reply.hasUpToDateRecord() && wanted.test(reply.record()));
     }
 
     /** Returns true if this group knows a removal of {@code server} that is in that server's {@code claimed} trail. */
     boolean rememberRemoval(RaftPeerId server, Trail claimed) {
         return trail.sharesRemovalOf(server, claimed)
                 || testify(reply ->
-                        reply.hasCheckedRecord() && reply.record().trail().sharesRemovalOf(server, claimed));
+                        reply.hasUpToDateRecord() && reply.record().trail().sharesRemovalOf(server, claimed));
     }
 }
