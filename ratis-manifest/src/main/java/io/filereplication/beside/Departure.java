@@ -37,8 +37,10 @@ final class Departure {
             // A log that was set aside stays there until the survey shows that it is needed.
             return facts.local().files() == null ? Optional.of(new Step.Wait(Step.Pace.URGENTLY)) : Optional.empty();
         }
-        Optional<Step> news = isOpen && facts.local().files() == null ? GroupArrival.identify(facts) : Optional.empty();
-        news = news.or(() -> GroupArrival.updateAfterRemoval(facts));
+        KnownMembers group = KnownMembers.of(facts);
+        boolean needsHistory = isOpen && facts.local().files() == null && !facts.hasLogOfGroup();
+        Optional<Step> news = needsHistory ? new HistorySearch(facts, group).next() : Optional.empty();
+        news = news.or(() -> new RecordMatch(facts, group).afterRemoval());
         if (news.isPresent()) {
             return news;
         }

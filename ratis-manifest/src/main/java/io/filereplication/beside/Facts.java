@@ -55,6 +55,19 @@ record Facts(
         return record.ownsFiles() && local.stored() == LocalGroup.Stored.LOG;
     }
 
+    boolean isMember() {
+        return Replica.hasReached(local.application(), Replica.Phase.CURRENT);
+    }
+
+    /** Returns true if the group has begun with this server, and still has most of its first voters. */
+    boolean isFounder() {
+        Set<RaftPeerId> founders = record.origin().founders();
+        ApplicationLog log = local.log();
+        return !record.origin().hasJoined()
+                && !founders.isEmpty()
+                && (log == null || log.configurations().isEmpty() || founders.equals(Trail.ids(log.firstVoters())));
+    }
+
     /** The members of the application's group in this server's own copy; none without one. */
     GroupMembers ownMembers() {
         return Objects.requireNonNullElse(local.application(), Replica.STARTING).members();

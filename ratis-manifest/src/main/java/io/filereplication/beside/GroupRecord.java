@@ -85,6 +85,10 @@ public record GroupRecord(
             return (returns || hadReturned) && founders.equals(voters);
         }
 
+        Origin with(boolean joined, Set<RaftPeerId> voters) {
+            return new Origin(mayBeOutdated, joined, voters, returns, hadReturned, firstVote);
+        }
+
         Origin upToDate() {
             return new Origin(false, hasJoined, founders, returns, hadReturned, firstVote);
         }
@@ -325,7 +329,7 @@ public record GroupRecord(
         if (isContinuedByPending(self) && !needsWitness() && !log.hasAddedAgain(self)) {
             return isRemoved ? with(origin.upToDate()) : this;
         }
-        // A snapshot or a return can hide an earlier membership, so GroupArrival asks the other servers.
+        // A snapshot or a return can hide an earlier membership, so RecordMatch asks the other servers.
         return hasOwnedFiles && !log.hasAlwaysHad(self) && !isRemoved ? this : ofEarlierGroup(self);
     }
 
@@ -367,12 +371,6 @@ public record GroupRecord(
                 .count();
         boolean haveLeft = !founders.isEmpty() && log.isCaughtUp() && 2 * staying <= founders.size();
         boolean hasJoined = (origin.hasJoined() && !isFounder) || (haveLeft && !hasOwnedFiles);
-        return new Origin(
-                origin.mayBeOutdated(),
-                hasJoined,
-                founders,
-                origin.returns(),
-                origin.hadReturned(),
-                origin.firstVote());
+        return origin.with(hasJoined, founders);
     }
 }

@@ -13,21 +13,9 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 
 /** Decides if the files of a deleted group return, on a server that remembers the new founders as its last voters. */
-final class GroupReturn {
-    private final Facts facts;
-    private final RaftPeerId self;
-    private final GroupRecord record;
-    private final boolean hasLog;
-    private final KnownMembers group;
-    private final Survey survey;
-
+record GroupReturn(Facts facts, RaftPeerId self, GroupRecord record, KnownMembers group, Survey survey) {
     GroupReturn(Facts facts, KnownMembers group) {
-        this.facts = facts;
-        this.self = facts.self();
-        this.record = facts.record();
-        this.hasLog = facts.local().stored() == LocalGroup.Stored.LOG;
-        this.group = group;
-        this.survey = group.survey();
+        this(facts, facts.self(), facts.record(), group, group.survey());
     }
 
     Step decide() {
@@ -119,8 +107,7 @@ final class GroupReturn {
     }
 
     private static Step waitFor(List<RaftPeer> founders, String wayOut) {
-        return new Step.Wait(
-                Step.Pace.URGENTLY, "until " + Survey.names(founders) + " can confirm that they return: " + wayOut);
+        return Step.Wait.urgently("until " + Survey.names(founders) + " can confirm that they return: " + wayOut);
     }
 
     /** A founder that the new group has removed meanwhile no longer has the log that would show its mistake. */
@@ -173,7 +160,7 @@ final class GroupReturn {
 
     /** Unlike {@link Facts#isForeign}, this also compares records that may be outdated. */
     private boolean expectsAnotherHistory(Referral reply) {
-        UUID own = hasLog && record.hasOwnedFiles() ? record.history() : null;
+        UUID own = hasLog() && record.hasOwnedFiles() ? record.history() : null;
         UUID other = reply.record().hasOwnedFiles() ? reply.record().history() : null;
         return own != null && other != null && !own.equals(other);
     }
@@ -186,7 +173,7 @@ final class GroupReturn {
         GroupRecord.Origin origin = record.origin();
         return origin.mayBeOutdated()
                 && origin.returns()
-                && hasLog
+                && hasLog()
                 && !survey.only(origin.founders()).silent().isEmpty();
     }
 
@@ -196,7 +183,7 @@ final class GroupReturn {
      */
     boolean needsUnnamedLog() {
         ApplicationLog log = facts.local().log();
-        if (log == null || !hasLog || record.history() != null || !log.hasAlwaysHad(self)) {
+        if (log == null || !hasLog() || record.history() != null || !log.hasAlwaysHad(self)) {
             return false;
         }
         return survey.only(Trail.ids(log.firstVoters())).stream()
@@ -220,5 +207,9 @@ final class GroupReturn {
                 .map(GroupRecord.Origin::founders)
                 .filter(founders -> founders.contains(self) && record.trail().endsWith(founders))
                 .findFirst();
+    }
+
+    private boolean hasLog() {
+        return facts.local().stored() == LocalGroup.Stored.LOG;
     }
 }

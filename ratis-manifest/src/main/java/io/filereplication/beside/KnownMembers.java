@@ -5,6 +5,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.function.Predicate;
@@ -20,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  * same removal. Each server also applies this rule to the replies of the others, so nobody bootstraps too early.
  */
 final class KnownMembers {
-    private final RaftPeerId self;
+    private final Facts facts;
     private final GroupRecord own;
     private final Set<RaftPeerId> members;
     /** The part of this server's knowledge that is certainly about the group. */
@@ -30,7 +31,7 @@ final class KnownMembers {
 
     private KnownMembers(Facts facts, Survey all) {
         GroupRecord.Origin origin = facts.record().origin();
-        this.self = facts.self();
+        this.facts = facts;
         this.own = facts.record();
         this.members = Trail.ids(facts.livingMembers().all());
         this.trail = origin.mayBeOutdated() ? trailOfLog(facts) : facts.record().trail();
@@ -89,7 +90,7 @@ final class KnownMembers {
                 .map(Map.Entry::getValue)
                 .filter(this::hasSameBeginning)
                 .toList();
-        return own.disowns(self, history) || testify(founders::contains);
+        return own.disowns(facts.self(), history) || testify(founders::contains);
     }
 
     /** A founder of a later group with this id disowns the history too. */
@@ -198,5 +199,31 @@ final class KnownMembers {
         return trail.sharesRemovalOf(server, claimed)
                 || testify(reply ->
                         reply.hasUpToDateRecord() && reply.record().trail().sharesRemovalOf(server, claimed));
+    }
+
+    /** A former member may have had a later group with this id since. */
+    boolean refersBack(RaftPeer server) {
+        return survey.reachedFrom(List.of(server.getId()), Set.of()).contains(facts.self());
+    }
+
+    /** Another voter that may bootstrap without the replies of former members. */
+    Optional<RaftPeer> founderAmong(List<RaftPeer> voters) {
+        return survey.servers(reply -> reply.runsApplication() && mayBeFounder(reply.record())).stream()
+                .filter(voters::contains)
+                .findFirst();
+    }
+
+    /**
+     * The counterpart of {@link Facts#isFounder}. A server that has joined with all peers has stored them as founders.
+     */
+    private boolean mayBeFounder(GroupRecord other) {
+        Set<RaftPeerId> founders = other.origin().founders();
+        Map<Long, Integer> changes = other.trail().changes();
+        return !other.origin().hasJoined()
+                && !founders.isEmpty()
+                && (changes.isEmpty() || changes.containsKey(0L))
+                && (facts.firstVoters().isEmpty()
+                        ? changes.isEmpty() || other.trail().mayBeginWith(founders)
+                        : founders.equals(Trail.ids(facts.firstVoters())));
     }
 }

@@ -86,21 +86,9 @@ public final class RecordFormat {
             LOG.debug("{} is missing or damaged", file, e);
             stored = hasFiles ? ofEarlierRelease(directories.membersInLog(), true, null) : GroupRecord.NONE;
         }
-        Origin origin = stored.origin();
-        return new GroupRecord(
-                stored.state(),
-                stored.trail(),
-                stored.history() != null ? stored.history() : directories.historyInLog(),
-                stored.hasOwnedFiles(),
-                new Origin(
-                        origin.mayBeOutdated(),
-                        directories.hasJoined(),
-                        origin.founders(),
-                        origin.returns(),
-                        origin.hadReturned(),
-                        origin.firstVote()),
-                stored.doubted(),
-                stored.pending());
+        return stored.withHistory(stored.history() != null ? stored.history() : directories.historyInLog())
+                .with(stored.origin()
+                        .with(directories.hasJoined(), stored.origin().founders()));
     }
 
     /**

@@ -130,4 +130,12 @@ public record Referral(
                 .flatMap(view -> view.members().all().stream())
                 .toList();
     }
+
+    /** The initial members of each file group that has started, but has committed nothing. */
+    static Stream<GroupMembers> bootstrapsOf(Stream<Referral> replies) {
+        return replies.flatMap(reply -> Stream.ofNullable(reply.files()))
+                .filter(files ->
+                        !files.mayHaveCommits() && !files.members().voters().isEmpty())
+                .map(View::members);
+    }
 }

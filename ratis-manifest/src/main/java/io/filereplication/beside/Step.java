@@ -53,6 +53,10 @@ public sealed interface Step {
         Wait(Pace pace) {
             this(pace, null);
         }
+
+        static Step urgently(String reason) {
+            return new Wait(Pace.URGENTLY, reason);
+        }
     }
 
     /** The members of the application's group, and those of the file group that follows it. */
