@@ -38,7 +38,7 @@ class ArrivalAfterOutageTest {
                 "create12 put delete upgrade cut create23 leave2 join2 join1 leave3 leave1 return",
                 "create3 put join2 join1 delete create1 put cut join3 snapshot return join2 leaveWhileDown2"
             })
-    void theFilesOfAnEarlierGroupStayOut(String steps) {
+    void deletingAGroupAndReusingItsIdKeepsTheOldFilesOut(String steps) {
         assertRecoversFrom(steps);
     }
 
@@ -57,7 +57,7 @@ class ArrivalAfterOutageTest {
                 "create123 put leave2 join2 delete cut create13 joinWithPeers4 leave4 snapshot joinWithPeers2"
                         + " leaveWhileDown3"
             })
-    void aServerThatJoinsWithAllPeersIsNoFounder(String steps) {
+    void joiningWithAllPeersLeavesTheGroupExactlyItsOwnFiles(String steps) {
         assertRecoversFrom(steps);
     }
 
@@ -72,7 +72,7 @@ class ArrivalAfterOutageTest {
                 "create12 put cut return join4 leave4 snapshot join4 leaveWhileDown1 join1",
                 "create2 put cut restart join3 restart return join1 leaveWhileDown3 snapshot join3 leave3"
             })
-    void aFounderThatIsAddedAgainStillConfirmsTheReturn(String steps) {
+    void addingTheGroupAgainAndThenRemovingAndAddingAVoterKeepsTheFiles(String steps) {
         assertRecoversFrom(steps);
     }
 
@@ -96,7 +96,7 @@ class ArrivalAfterOutageTest {
                         + " leaveButKeepGroup4",
                 "create1 put cut stall1 join4 leave1 join2 leave4 snapshot upgrade join1 leave2"
             })
-    void theOnlyCopyIsUsedIfItsServerHasNotStoredItsRemoval(String steps) {
+    void removingAServerThatIsDownOrSlowAndAddingItAgainKeepsItsOnlyCopy(String steps) {
         assertRecoversFrom(steps);
     }
 
@@ -107,7 +107,7 @@ class ArrivalAfterOutageTest {
                 "create32 put join4 delete deleteFiles124 cut create42 join3 join1 leaveWhileDown4 snapshot"
                         + " join4 restart leave4"
             })
-    void aServerThatHasNotCheckedItsRecordRemembersTheMembersBeforeASnapshot(String steps) {
+    void reusingAnIdAndThenMovingTakingASnapshotAndRestartingKeepsTheRightFiles(String steps) {
         assertRecoversFrom(steps);
     }
 
@@ -119,7 +119,7 @@ class ArrivalAfterOutageTest {
                         + " joinWithPeers2 leave1 joinWithPeers3 snapshot return leave2 healWithout3",
                 "create42 put cut leave2 snapshot join3 leave4 join2 snapshot join1 leaveWhileDown3 snapshot join3"
             })
-    void theRecordOfARemovedServerStillLeadsToTheFiles(String steps) {
+    void movingBackAndForthWithSnapshotsKeepsTheFiles(String steps) {
         assertRecoversFrom(steps);
     }
 
@@ -132,7 +132,7 @@ class ArrivalAfterOutageTest {
                 "create12 put upgrade stall2 return leaveButKeepGroup2",
                 "create1 put stall1 return join2 leaveButKeepGroup1"
             })
-    void aFounderThatIsRemovedAtOnceStillConfirmsTheReturn(String steps) {
+    void addingTheGroupAgainAndRemovingAVoterAtOnceKeepsTheFiles(String steps) {
         assertRecoversFrom(steps);
     }
 
@@ -149,7 +149,7 @@ class ArrivalAfterOutageTest {
                         + " join1 leaveWhileDown4 return leave2 healWithout3",
                 "create23 put cut return join1 return"
             })
-    void aReturnBeforeTheVoteOnTheLastOneKeepsTheResultOfThatVote(String steps) {
+    void addingTheGroupTwiceDuringAnOutageLeavesItExactlyItsOwnFiles(String steps) {
         assertRecoversFrom(steps);
     }
 
@@ -172,7 +172,7 @@ class ArrivalAfterOutageTest {
                 "create4 put abortJoinWithPeers2 joinSlowlyWithPeers2 cut snapshot return"
                         + " joinSlowlyWithPeers3 leaveWhileDown2 leave3 snapshot abortJoinWithPeers2"
             })
-    void anAbortedAdditionWithPeersIsNoNewGroup(String steps) {
+    void abortingTheJoinOfAFormerMemberWithAllPeersKeepsTheFiles(String steps) {
         assertRecoversFrom(steps);
     }
 
@@ -187,7 +187,7 @@ class ArrivalAfterOutageTest {
                 "create3 put join2 leave3 delete upgrade deleteFiles2 create4 put cut join3 snapshot leave4"
                         + " restart return join4 leave4 restart join1 leave1 healWithout3"
             })
-    void theSameRemovalInALogWithOtherFoundersIsAnotherOne(String steps) {
+    void removingTheSameServerFromTwoGroupsWithOneIdKeepsTheirFilesApart(String steps) {
         assertRecoversFrom(steps);
     }
 
@@ -203,7 +203,7 @@ class ArrivalAfterOutageTest {
                 "create13 put cut joinWithPeers2 joinWithPeers4 leaveWhileDown3 snapshot joinWithPeers3"
                         + " leave4 leaveWhileDown1 return joinWithPeers1 return healWithout3"
             })
-    void aReturnDoesNotHideARemovalThatTheServerHasMissed(String steps) {
+    void removingAServerThatIsDownAndAddingTheGroupAgainKeepsTheFiles(String steps) {
         assertRecoversFrom(steps);
     }
 
@@ -215,13 +215,13 @@ class ArrivalAfterOutageTest {
                 "create43 put leave3 cut snapshot restart joinSlowlyWithPeers3 leave4 joinSlowlyWithPeers1"
                         + " snapshot return leave3 joinSlowlyWithPeers2 return healWithout1"
             })
-    void aFounderThatHasLeftBeforeTheVoteStillChecksItsReturn(String steps) {
+    void addingTheGroupAgainAndMovingItDuringTheSameOutageKeepsTheFiles(String steps) {
         assertRecoversFrom(steps);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"return join3 leave2 return", "return return join3 leave2"})
-    void allowBootstrapEndsTheWaitForTheVoteOfALostFounder(String steps) {
+    void addingTheGroupTwiceAndLosingAVoterMakesTheFilesWaitUntilAllowBootstrap(String steps) {
         OutageScript script = new OutageScript();
         script.run("create1 put cut stall2 join2 " + steps + " stop2 heal");
         assertThat(script.reasonToWait(script.n1)).contains("n2", "allowBootstrap()");
@@ -233,7 +233,7 @@ class ArrivalAfterOutageTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"create123 return", "create123 return leave1", "create123 return leave2", "create123"})
-    void allowBootstrapDoesNotReplaceTheVotesOfMembers(String steps) {
+    void reusingAnIdAndCallingAllowBootstrapDuringAnOutageKeepsTheOldFilesOut(String steps) {
         OutageScript script = new OutageScript();
         script.run("create123 put delete deleteFiles23 cut " + steps);
 
@@ -244,7 +244,7 @@ class ArrivalAfterOutageTest {
     }
 
     @Test
-    void theStatusNamesTheWayToFilesThatOnlyALostServerHasKnown() {
+    void movingTwiceAndLosingTheSecondServerReportsHowToReachTheFiles() {
         OutageScript script = new OutageScript();
         script.run("create1 put cut join2 leave1 return join3 leave2 stop2 heal");
 
@@ -257,13 +257,13 @@ class ArrivalAfterOutageTest {
     }
 
     @Test
-    void aLogThatHasCaughtUpIsNoReplayAfterARestart() {
+    void reusingAnIdAndAddingTheGroupAgainAroundARestartKeepsTheNewFiles() {
         assertRecoversFrom("create4 put joinWithPeers2 cut leave4 delete deleteFiles create4 put cut return"
                 + " joinWithPeers2 snapshot restart return leave2");
     }
 
     @Test
-    void aMemberWithOnlyTheStartOfTheLogDoesNotKnowTheVoters() {
+    void removingAndAddingServersFasterThanTheyGetTheLogKeepsTheFiles() {
         assertRecoversFrom("create3 put join4 leave3 cut join3 leave3 return join3 join1 join2 leave3"
                 + " leaveWhileDown4 join4 join3");
     }

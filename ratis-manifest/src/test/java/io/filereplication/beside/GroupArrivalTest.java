@@ -98,7 +98,7 @@ class GroupArrivalTest {
     }
 
     @Test
-    void aLogOfTheMembersHistoryIsOpenedAndAnyOtherIsMovedAway() {
+    void joiningAgainOpensALogWithTheGroupsHistoryAndMovesAnyOtherAway() {
         for (Referral.Source release : List.of(Referral.Source.RECORD, Referral.Source.MEMBERS)) {
             Referral member = established(release, N2, N3);
 
@@ -111,7 +111,7 @@ class GroupArrivalTest {
 
     /** The leader of the earlier group could fill a log that has neither members nor a history. */
     @Test
-    void aServerThatHadAnEarlierGroupJoinsOnlyFilesWhoseHistoryIsNamed() {
+    void joiningWithAReusedIdWaitsUntilAMemberKnowsTheHistory() {
         Referral unnamed = established(N2, N3).with(GroupRecord.NONE.owning(null));
         GroupRecord earlier = GroupRecord.NONE.withHistory(HISTORY);
 
@@ -120,7 +120,7 @@ class GroupArrivalTest {
     }
 
     @Test
-    void lastMembersOfAnEarlierReleaseCountForTheReturnOfTheFiles() {
+    void addingAGroupThatAnOlderReleaseDeletedRestoresItsFilesIfMostVotersHaveThem() {
         GroupRecord unnamed = RecordFormat.ofEarlierRelease(ALL.all(), true, null);
         Referral resting = new Referral(Referral.Source.MEMBERS, unnamed, true, true, APPLICATION, null);
 
@@ -131,7 +131,7 @@ class GroupArrivalTest {
     }
 
     @Test
-    void aMemberWithoutALogTakesTheHistoryOfAFormerMemberThatWasRecovered() {
+    void recoveringAFormerMemberGivesItsHistoryToAMemberWithoutALog() {
         UUID recovered = new UUID(9, 9);
         GroupRecord waiting = GroupRecord.NONE.onNewLog(true).owning(HISTORY);
         GroupRecord ofSurvivor =
@@ -151,7 +151,7 @@ class GroupArrivalTest {
     }
 
     @Test
-    void aFounderStaysOneIfItsFirstEntryArrivesDuringAnInspection() {
+    void aFirstVoterDoesNotCountAsJoinedIfItsFirstEntryArrivesWhileItsLogIsRead() {
         ApplicationLog torn = new ApplicationLog(true, ALL, List.of(), true);
 
         GroupRecord record = GroupRecord.NONE.onNewLog(true).updated(N1.getId(), torn, false);
@@ -160,7 +160,7 @@ class GroupArrivalTest {
     }
 
     @Test
-    void aRecordWithoutWitnessesTrustsAllServersOfItsGroup() throws IOException {
+    void readingTheRecordOfAnOlderReleaseTrustsAllServersOfItsGroup() throws IOException {
         GroupRecord record = RecordFormat.parse("""
                 state=SERVING
                 index=-1
@@ -174,7 +174,7 @@ class GroupArrivalTest {
     }
 
     @Test
-    void theLeaderOfAnEarlierGroupDoesNotReleaseAVoterOfABootstrap() {
+    void aVoterThatIsRemovedDuringABootstrapKeepsServingDespiteTheLeaderOfADeletedGroup() {
         Referral.View leading = new Referral.View(voters(N3), true, List.of(), true);
         Referral earlier =
                 new Referral(Referral.Source.RECORD, GroupRecord.NONE.owning(HISTORY), true, false, null, leading);

@@ -90,7 +90,7 @@ class GroupSimulationTest {
     @ParameterizedTest(name = "{1}")
     @CsvSource({
         "1105251, an outvoted founder has a vote that the first election needs",
-        "1403026, only a removal can confirm the record of a former member",
+        "1403026, only a removal can restore the record of a former member",
         "1705024, a founder that the group has not reached has an earlier log",
         "1710416, the leader of an earlier group sends an invitation",
         "1821914, the group returns before it adds a founder that it has not reached"

@@ -17,11 +17,17 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Rare sequences that {@link GroupSimulation} has found. They are scripted, because each change alters its seeds. */
+/**
+ * Rare sequences that {@link GroupSimulation} has found. They are scripted, because each change alters its seeds.
+ *
+ * <p>In the names, a <i>new group</i> has the id of a deleted one, whose files are the <i>old files</i>. A <i>move
+ * back</i> adds a former member again before the files have left it. A <i>listed voter</i> is among the first peers of
+ * a group, but the program has not added the group there.
+ */
 class InterruptedArrivalTest extends ScriptedCluster {
 
     @Test
-    void aServerThatHasForgottenAnEarlierGroupRejectsItsLeader() {
+    void movingANewGroupToAWipedServerKeepsTheFilesOfTheDeletedGroupOut() {
         FakeServer n4 = cluster.servers.get(3);
         create(n1, n2, n4);
         assertServesGroup(n1);
@@ -51,7 +57,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void aLogThatWasNeverCheckedDoesNotBringBackTheFilesOfAnEarlierGroup() {
+    void deletingTheStorageRootsAndCreatingTheGroupTwiceLeavesItEmpty() {
         create(n1, n2);
         assertServesGroup(n1);
         delete(n1, n2);
@@ -69,7 +75,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void aFounderThatWasKilledAndRemovedJoinsWithoutTheFilesOfAnEarlierGroup() {
+    void removingAKilledVoterFromANewGroupAndAddingItAgainKeepsItsOldFilesOut() {
         create(n1, n2);
         assertServesGroup(n1);
         configure(n1);
@@ -86,7 +92,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void anAbortedAdditionToAnotherGroupDoesNotChangeTheLastVoters() {
+    void abortingAJoinToANewGroupKeepsTheStoredVotersOfTheDeletedGroup() {
         create(n1);
         assertServesGroup(n1);
         delete(n1);
@@ -101,7 +107,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void aNewListenerDoesNotBootstrapWhileTheFilesWaitOnAFormerMember() {
+    void addingAListenerWhileTheServerWithTheFilesIsDownKeepsTheFiles() {
         create(n1);
         assertServesGroup(n1);
         moveWithoutFiles(n1, n2);
@@ -122,7 +128,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void theOnlyCopySurvivesAnAdditionThatIsAbortedAfterARestart() {
+    void abortingAMoveBackAfterARestartKeepsTheOnlyCopy() {
         create(n1);
         assertServesGroup(n1);
         stalled.add(n1.peer.getId());
@@ -142,7 +148,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void filesReturnAgainIfAMemberWasKilledBeforeItConfirmedTheirFirstReturn() {
+    void addingADeletedGroupAgainTwiceWithAKillInBetweenKeepsItsFiles() {
         create(n1, n2, n3);
         assertServesGroup(n1);
         delete(n1, n2, n3);
@@ -164,7 +170,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void aVoterThatJoinsAgainKeepsItsLogIfOnlyOneOfTwoLogsHasTheHistory(boolean hasHistory) {
+    void deletingAGroupBeforeItsFirstCommitAndAddingBothVotersAgainAllowsPuts(boolean hasHistory) {
         add(n1, voters(n1, n2));
         add(n2, voters(n1, n2));
         await(() -> hasHistoryEntry(n1) || hasHistoryEntry(n2));
@@ -188,7 +194,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void filesLeaveAFormerMemberThatKeepsTheDirectoryOfAnAbortedAddition(boolean restarts) {
+    void abortingAMoveBackAndKeepingTheDirectoryStillMovesTheFiles(boolean restarts) {
         create(n1);
         assertServesGroup(n1);
         moveWithoutFiles(n1, n2);
@@ -203,7 +209,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void theOnlyCopySurvivesAnAbortedAdditionThatHasReplayedTheWholeLog() {
+    void abortingAMoveBackAtTheEndOfTheLogKeepsTheOnlyCopy() {
         create(n1);
         assertServesGroup(n1);
         moveWithoutFiles(n1, n2);
@@ -220,7 +226,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     /** The index is that of the entry that adds n1, or of the one that has only n1, or of the one that adds n2. */
     @ParameterizedTest
     @ValueSource(ints = {1, 4, 6})
-    void theOnlyCopySurvivesAnAdditionThatIsAbortedInTheMiddleOfTheLog(int index) {
+    void abortingAMoveBackInTheMiddleOfTheLogKeepsTheOnlyCopy(int index) {
         inheritOnlyCopy(n1, n3);
         moveWithoutFiles(n1, n2);
 
@@ -232,7 +238,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void theOnlyCopyIsUsedIfItsServerJoinsAgain(boolean isUpgraded) {
+    void removingTheServerWithTheOnlyCopyAndAddingItAgainKeepsTheFiles(boolean isUpgraded) {
         inheritOnlyCopy(n1, n3);
         moveWithoutFiles(n1, n2);
         if (isUpgraded) {
@@ -248,7 +254,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @CsvSource({"1, false", "1, true", "3, false"})
-    void aFounderThatWasNeverReachedJoinsWithoutTheFilesOfAnEarlierGroup(int earlierVoters, boolean isUpgraded) {
+    void creatingANewGroupWithoutOneListedVoterAndAddingItLaterKeepsItsOldFilesOut(int earlierVoters, boolean isUpgraded) {
         beginLaterGroupWithoutN1(earlierVoters, isUpgraded);
 
         stalled.add(n1.peer.getId());
@@ -264,7 +270,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @CsvSource({"false, false", "true, false", "false, true"})
-    void aFounderThatWasNeverReachedConfirmsTheReturnThatWaitsForIt(boolean isUpgraded, boolean getsSnapshot) {
+    void addingADeletedGroupAgainWithOneVoterLateRestoresItsFiles(boolean isUpgraded, boolean getsSnapshot) {
         create(n1, n2, n3);
         assertServesGroup(n1);
         delete(n1, n2, n3);
@@ -285,7 +291,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @CsvSource({"1, true", "3, false"})
-    void aFounderThatWasNeverReachedTakesTheFilesOfMembersThatHaveJustLeft(int earlierVoters, boolean isUpgraded) {
+    void movingANewGroupToAListedVoterThatNeverHadItReplacesItsOldFiles(int earlierVoters, boolean isUpgraded) {
         beginLaterGroupWithoutN1(earlierVoters, isUpgraded);
 
         Stream.of(n1, n2, n3).forEach(server -> stalled.add(server.peer.getId()));
@@ -300,7 +306,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @CsvSource({"1, true", "3, false"})
-    void theFilesThatReturnAreThoseOfAMajorityOfTheLastVoters(int earlierVoters, boolean isUpgraded) {
+    void addingADeletedGroupAgainRestoresTheFilesThatMostVotersHave(int earlierVoters, boolean isUpgraded) {
         beginLaterGroupWithoutN1(earlierVoters, isUpgraded);
         stalled.add(n1.peer.getId());
         add(n1, voters());
@@ -314,7 +320,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @CsvSource({"1, true", "3, false"})
-    void aLastVoterWithoutALogConfirmsOnlyTheHistoryThatItExpects(int earlierVoters, boolean isUpgraded) {
+    void addingADeletedGroupAgainRestoresItsOnlyCopyInsteadOfOlderFiles(int earlierVoters, boolean isUpgraded) {
         deleteLaterGroupWhoseLogIsOnlyOnN2(earlierVoters, isUpgraded);
 
         stalled.add(n2.peer.getId());
@@ -327,7 +333,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @CsvSource({"1, true", "3, false"})
-    void anEarlierLogDoesNotReturnWhileTheVoterWithTheExpectedLogIsDown(int earlierVoters, boolean isUpgraded) {
+    void addingADeletedGroupAgainWhileItsOnlyCopyIsDownWaitsForThatCopy(int earlierVoters, boolean isUpgraded) {
         deleteLaterGroupWhoseLogIsOnlyOnN2(earlierVoters, isUpgraded);
         stalled.clear();
 
@@ -339,7 +345,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @CsvSource({"2, false", "2, true", "3, false"})
-    void aFounderThatWasNeverReachedIsNoFormerMemberOfAGroupThatHasNoFilesYet(int earlierVoters, boolean isUpgraded) {
+    void addingAListedVoterLateToANewGroupWithoutFilesKeepsItsOldFilesOut(int earlierVoters, boolean isUpgraded) {
         leaveEarlierFilesOnN1(earlierVoters, isUpgraded);
         stalled.add(n3.peer.getId());
         createWithoutReachingN1();
@@ -354,7 +360,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void aGroupThatMovesBeforeItHasFilesDoesNotAdoptThoseOfAFounderThatItNeverReached() {
+    void shrinkingANewGroupBeforeItsFirstPutKeepsTheOldFilesOfAListedVoterOut() {
         leaveEarlierFilesOnN1(2, false);
         stalled.addAll(Set.of(n2.peer.getId(), n3.peer.getId()));
         createWithoutReachingN1();
@@ -369,7 +375,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void aRecoveredLogWaitsForAVoterThatIsDownAndThenReturns() {
+    void addingARecoveredGroupAgainWhileAVoterIsDownRestoresTheRecoveredFiles() {
         create(n1);
         assertServesGroup(n1);
         stalled.add(n1.peer.getId());
@@ -391,7 +397,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void aReturnTakesTheOnlyCopyFromAVoterThatItNeverReachedDespiteAbortedAdditions() {
+    void addingAGroupAgainWithoutItsOnlyCopyAndMovingItStillFindsThatCopy() {
         FakeServer n4 = cluster.servers.get(3);
         create(n1);
         assertServesGroup(n1);
@@ -420,7 +426,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void aFounderThatWasKilledAtTheFirstEntryJoinsWithoutTheFilesOfAnEarlierGroup() {
+    void killingAVoterAtTheFirstEntryOfANewGroupAndAddingItAgainKeepsItsOldFilesOut() {
         create(n1, n2, n3);
         assertServesGroup(n1);
         configure(n1);
@@ -438,7 +444,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     /** Ratis sends a removed follower the joint configuration, but not the final one. */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void theOnlyCopySurvivesAReplayThatEndsAtTheJointConfigurationOfItsRemoval(boolean sawFinal) {
+    void abortingAMoveBackAtTheJointConfigurationKeepsTheOnlyCopy(boolean sawFinal) {
         inheritOnlyCopy(n1, n3);
         n2.isCutOff = true;
         stalled.add(n1.peer.getId());
@@ -461,7 +467,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void theOnlyCopySurvivesAnAbortedAdditionThatListsAllPeers() {
+    void abortingAMoveBackThatListsAllPeersKeepsTheOnlyCopy() {
         inheritOnlyCopy(n1, n3);
         moveWithoutFiles(n1, n2);
 
@@ -475,7 +481,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     /** n1 has restarted with a purged log, whereas n2 has the whole log from another member. */
     @Test
-    void theOnlyCopySurvivesAReplayThatEndsBeforeTheServersOwnSnapshot() {
+    void abortingAMoveBackBeforeTheIndexOfTheServersSnapshotKeepsTheOnlyCopy() {
         inheritOnlyCopy(n1, n3);
         restart(n1);
         cluster.time.pass(Duration.ofSeconds(5));
@@ -492,7 +498,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void deleteFilesKeepsALogThatTheServerMayHaveMistakenForAnEarlierOne() {
+    void deleteFilesFailsOnTheOnlyCopyAfterAnAbortedMoveBackAndAllowBootstrap() {
         inheritOnlyCopy(n1, n3);
         moveWithoutFiles(n1, n2);
         upgrade(n1);
@@ -511,7 +517,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void anAbortedAdditionOfAFormerMemberWithoutFilesDoesNotBlockTheBootstrap(boolean hasBegun) {
+    void removingAVoterBeforeTheFirstPutAndAbortingItsNextJoinAllowsPuts(boolean hasBegun) {
         n1.isCutOff = !hasBegun;
         n2.isCutOff = true;
         create(n1, n2);
@@ -526,7 +532,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void filesReturnFromAFormerMemberThatRestsWithTheDirectoryOfAnAbortedAddition() {
+    void deletingAMovedGroupAbortingAMoveBackAndAddingTheGroupAgainKeepsItsFiles() {
         create(n1);
         assertServesGroup(n1);
         moveWithoutFiles(n1, n2);
@@ -541,7 +547,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void theDirectoryOfAnAbortedAdditionDoesNotBringFilesIntoALaterGroup() {
+    void joiningANewGroupWithTheDirectoryOfAnAbortedJoinKeepsTheOldFilesOut() {
         create(n1, n2);
         assertServesGroup(n1);
         delete(n1, n2);
@@ -559,7 +565,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void theOnlyCopySurvivesIfItsServerJoinsAGroupThatHasReturnedWithoutIt() {
+    void addingAMovedGroupAgainAndThenTheServerWithItsOnlyCopyKeepsTheFiles() {
         create(n1);
         assertServesGroup(n1);
         moveWithoutFiles(n1, n2);
@@ -574,7 +580,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void theBootstrapOfAnEarlierReleaseDoesNotConfirmTheLogOfAnEarlierGroup() {
+    void joiningANewGroupThatAnOlderReleaseBootstrapsKeepsTheOldFilesOut() {
         create(n1);
         assertServesGroup(n1);
         delete(n1);
@@ -592,7 +598,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void theReferralOfAFormerMemberWithoutFilesCountsAfterAnAbortedAddition() {
+    void movingTwiceAndAbortingAMoveBackToTheSecondServerStillMovesTheFiles() {
         create(n1);
         assertServesGroup(n1);
         moveWithoutFiles(n1, n2);
@@ -608,7 +614,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void aServerWithoutALogDoesNotLinkItsDeletedGroupToALaterOne() {
+    void deletingAGroupDuringAJoinAndReusingItsIdLeavesTheJoiningServerItsHistory() {
         create(n1, n3);
         assertServesGroup(n1);
         UUID earlier = n1.stored.history();
@@ -631,7 +637,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void aServerThatJoinsThroughASnapshotBringsNoEarlierFilesToAFounderThatWasKilled() {
+    void joiningANewGroupThroughASnapshotAfterItsOnlyVoterWasKilledKeepsTheOldFilesOut() {
         leaveEarlierFilesOnN1(1, false);
         stalled.add(n2.peer.getId());
         create(n2);
@@ -651,7 +657,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void theOnlyCopyIsUsedIfItsServerJoinsAgainThroughASnapshot(boolean hasReturned) {
+    void addingTheServerWithTheOnlyCopyAgainThroughASnapshotKeepsTheFiles(boolean hasReturned) {
         create(n1);
         assertServesGroup(n1);
         moveWithoutFiles(n1, n2);
@@ -673,7 +679,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @CsvSource({"0.7.0, false", "0.7.0, true", "0.8.0, false", "0.8.0, true"})
-    void theOnlyCopyIsUsedIfAnOlderReleaseHasSeenTheRemovalOfItsServer(String release, boolean returns) {
+    void removingTheServerWithTheOnlyCopyUpgradingItAndAddingItAgainKeepsTheFiles(String release, boolean returns) {
         create(n1);
         assertServesGroup(n1);
         moveWithoutFiles(n1, n2);
@@ -699,7 +705,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void filesReturnIfALastVoterMissesItsRemovalBeforeTheOtherOneHasItsReply() {
+    void addingADeletedGroupAgainAndReplacingAVoterThatIsDownKeepsTheFiles() {
         create(n1, n2);
         assertServesGroup(n1);
         delete(n1, n2);
@@ -715,7 +721,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void aMemberThatHasStoredNothingDoesNotConfirmTheEarlierFilesOfAnUpgradedServer() {
+    void addingAnUpgradedServerToANewGroupThatHasJustMovedKeepsItsOldFilesOut() {
         leaveEarlierFilesOnN1(1, true);
         create(n2);
         assertServesGroup(n2);
@@ -734,7 +740,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void filesReturnIfALastVoterStillHasTheLogOfAnEarlierGroup() {
+    void addingADeletedGroupAgainRestoresItsFilesEvenIfAVoterHasOlderOnes() {
         leaveEarlierFilesOnN1(1, false);
         create(n2);
         assertServesGroup(n2);
@@ -750,7 +756,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void filesReturnIfALastVoterIsAddedAgainBeforeTheOtherOneHasItsReply() {
+    void addingADeletedGroupAgainAndRemovingAndAddingAVoterKeepsTheFiles() {
         create(n1);
         assertServesGroup(n1);
         Stream.of(n1, n2).forEach(server -> server.isCutOff = true);
@@ -769,7 +775,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void aGroupThatReturnsBeforeItHasFilesDoesNotAdoptThoseOfAFounderThatItNeverReached() {
+    void addingANewGroupAgainBeforeItsFirstPutKeepsTheOldFilesOfAListedVoterOut() {
         leaveEarlierFilesOnN1(2, false);
         Stream.of(n2, n3).forEach(server -> server.isCutOff = true);
         createWithoutReachingN1();
@@ -784,7 +790,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void theRemovalOfAFounderThatWasNeverReachedDoesNotConfirmItsEarlierFiles() {
+    void removingAListedVoterThatNeverHadTheGroupAndAddingItLaterKeepsItsOldFilesOut() {
         leaveEarlierFilesOnN1(2, false);
         cluster.servers.forEach(server -> server.isCutOff = true);
         createWithoutReachingN1();
@@ -801,7 +807,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void anInvitedServerThatHasOnlyTheFirstEntryLearnsTheHistoryAlthoughRatisClosesItsGroup() {
+    void aJoiningServerGetsTheFilesEvenIfRatisClosesTheirGroupAfterTheFirstEntry() {
         inheritOnlyCopy(n2, n1);
         n3.isCutOff = true;
         add(n3, voters());
@@ -818,7 +824,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void aServerThatHasNotLearnedTheHistoryOfItsDeletedGroupDoesNotTakeThatOfALaterOne() {
+    void deletingAGroupDuringAJoinAndReusingItsIdDoesNotGiveTheJoiningServerTheNewHistory() {
         create(n1, n3);
         assertServesGroup(n1);
         stalled.add(n2.peer.getId());
@@ -837,7 +843,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void anInvitedServerDoesNotAcceptTheLeaderOfItsEarlierGroup() {
+    void joiningANewGroupWhileTheDeletedOnesFilesStillHaveALeaderKeepsThoseFilesOut() {
         FakeServer n4 = cluster.servers.get(3);
         stalled.add(n1.peer.getId());
         create(n1, n2, n3);
@@ -858,7 +864,7 @@ class InterruptedArrivalTest extends ScriptedCluster {
     }
 
     @Test
-    void deleteFilesFindsTheGroupAlthoughASnapshotCoversTheWholeMembership() {
+    void deleteFilesFailsAfterAMoveEvenIfASnapshotHidesThatMove() {
         create(n1);
         assertServesGroup(n1);
         delete(n1);
