@@ -18,7 +18,8 @@ import org.apache.ratis.protocol.RaftPeerId;
 record Bootstrap(
         Facts facts, RaftPeerId self, GroupRecord record, GroupMembers members, KnownMembers group, Survey survey) {
     static final String CALL_ADD = "Unless the files follow that group, call changeMembers().add there";
-    static final String CALL_ALLOW = ". If there never were files, call allowBootstrap() on one voter";
+    static final String CALL_ALLOW = ". To begin without files, call allowBootstrap() on one voter. That call abandons"
+            + " any files on a former member, even on one that this server does not know";
 
     Bootstrap(Facts facts, KnownMembers group) {
         this(facts, facts.self(), facts.record(), facts.ownMembers(), group, group.survey());

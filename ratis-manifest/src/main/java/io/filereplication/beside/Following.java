@@ -217,6 +217,16 @@ public final class Following {
         return "chooseGroups excludes that group on " + Survey.names(servers) + ". Make the same choice on all members";
     }
 
+    /** A healthy group is briefly in this state too, so the advice names only servers that do not reply. */
+    static String withoutLeader(String group, Facts facts) {
+        Survey survey = facts.survey();
+        return "No leader of " + group + " confirms its members, which is normal during an election or a change of"
+                + " members. If this lasts, "
+                + (survey == null || survey.silent().isEmpty()
+                        ? "read the status of the other servers"
+                        : "start " + Survey.names(List.copyOf(survey.silent().keySet())));
+    }
+
     /** The reason why {@code server} must keep running; empty if it has left both groups. */
     static Optional<String> reasonToKeep(Facts facts, RaftPeerId server) {
         if (server.equals(facts.self()) && facts.record().state() == GroupRecord.State.LEFT) {
@@ -228,7 +238,7 @@ public final class Following {
         }
         Optional<GroupMembers> present = facts.filesAtLeader();
         if (present.isEmpty()) {
-            return Optional.of("No leader of the file group confirms its members: start the servers that are down");
+            return Optional.of(withoutLeader("the file group", facts));
         }
         return present.filter(members -> members.find(server) != null)
                 .map(members -> new Difference(wanted, members)

@@ -40,8 +40,8 @@ final class OwnedGroup {
     private static final Duration START_INTERVAL = Duration.ofMillis(100);
     /** A shorter wait is part of every first start, and is not logged. */
     private static final Duration USUAL_WAIT = Duration.ofSeconds(10);
-    /** A shorter stay is part of every removal, and is not logged. */
-    private static final Duration USUAL_STAY = Duration.ofMinutes(1);
+    /** The members differ for a while in every move, which only the status shows until this time is over. */
+    private static final Duration USUAL_MOVE = Duration.ofMinutes(1);
 
     private final RaftPeerId self;
     private final Scheduler workers;
@@ -55,11 +55,7 @@ final class OwnedGroup {
     private final List<Call> calls = new ArrayList<>();
     private final List<Report> reports = List.of(
             new Report(Summary::waitProblem, USUAL_WAIT),
-            new Report(Summary::stayProblem, USUAL_STAY),
-            new Report(
-                    each -> each.membersProblem(null)
-                            .filter(any -> each.stayProblem().isEmpty()),
-                    Duration.ZERO),
+            new Report(each -> each.membersProblem(null), USUAL_MOVE),
             new Report(Summary::applicationProblem, Duration.ZERO));
 
     /** Other threads read this field and the next one. */

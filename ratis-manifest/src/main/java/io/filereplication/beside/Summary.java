@@ -24,7 +24,9 @@ public final class Summary {
     private final @Nullable ApplicationLog wholeLog;
 
     private final Optional<Problem> wait;
+    /** Present while this server stays without the application's group, or while a member has declined the files. */
     private final Optional<Problem> stay;
+
     private final Optional<Problem> closedApplication;
     private final Following.Difference difference;
     /** The index of the application's configuration that this server had at that time. */
@@ -89,10 +91,15 @@ public final class Summary {
         if (!facts.followsMembers()) {
             return Following.CHANGE_YOURSELF;
         }
-        if (Replica.leads(facts.local().files())
+        Replica files = facts.local().files();
+        boolean hasLeader = Replica.leads(files) || Replica.hasReached(files, Replica.Phase.SETTLED);
+        if (files != null && !hasLeader && facts.filesAtLeader().isEmpty()) {
+            return Following.withoutLeader("the file group", facts);
+        }
+        if (Replica.leads(files)
                 && facts.survey() != null
                 && facts.applicationAtLeader().isEmpty()) {
-            return "No leader of the application's group confirms its members: start the servers that are down";
+            return Following.withoutLeader("the application's group", facts);
         }
         return obstacle.isEmpty() ? Following.CHANGING : obstacle;
     }
@@ -143,7 +150,8 @@ public final class Summary {
     /**
      * Returns false if a leader must not give its history to this server's log, which has none yet. The files of a
      * deleted group can still have a leader, which sends its entries to a former member that has begun a new group with
-     * the same id.
+     * the same id. So a server that knows no history accepts only a leader that its own members or the application's
+     * log mention, unless a snapshot hides the start of that log.
      *
      * @param ofLeader the history in the leader's log; empty if it has none
      * @param members those of this server's own configuration of the file group
@@ -159,11 +167,6 @@ public final class Summary {
     /** The reason why this server is not in the file group, with the way out. */
     public Optional<Problem> waitProblem() {
         return wait;
-    }
-
-    /** Present while this server stays without the application's group, or while a member has declined the files. */
-    Optional<Problem> stayProblem() {
-        return stay;
     }
 
     /**

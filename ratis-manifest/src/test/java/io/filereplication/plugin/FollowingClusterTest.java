@@ -378,7 +378,8 @@ class FollowingClusterTest {
         n2.awaitProblem(Code.MEMBERS_DIFFER, "The file group lacks n2");
 
         setVoters(n2);
-        n2.awaitProblem(Code.MEMBERS_DIFFER, "Do not switch off n1");
+        assertThat(n2.awaitProblem(Code.MEMBERS_DIFFER, "Do not switch off n1").sentence())
+                .contains("No leader of the file group");
         n1.stop();
         n2.stop();
         n2.start();
