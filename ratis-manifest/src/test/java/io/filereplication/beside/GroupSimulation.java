@@ -416,6 +416,10 @@ final class GroupSimulation {
 
     private void awaitPut() {
         FakeServer writer = cluster.server(oneOf(cluster.layout.all()));
+        if (cluster.hasEarlierRelease()) {
+            removeRestartedGroups();
+            return; // That release can split a group, so these seeds do not claim that it accepts puts.
+        }
         long start = cluster.time.millis();
         await("Rule 2: " + writer + " accepts a put", () -> {
             removeRestartedGroups();
@@ -427,7 +431,7 @@ final class GroupSimulation {
                 voter.allowBootstrap(FakeCluster.ID);
                 restartBootstrapsWithLostServers();
             }
-            return cluster.hasEarlierRelease() || cluster.put(writer);
+            return cluster.put(writer);
         });
     }
 
