@@ -28,6 +28,9 @@ import org.apache.ratis.util.LifeCycle;
 /**
  * The configurations of an application's group, as this server's log has them.
  *
+ * <p>A Raft log has no identity. If no member knows the history, a server can only compare the changes of members with
+ * those in its record. Two groups that made the same changes at the same indexes cannot be told apart.
+ *
  * @param isNew true if the group had no Raft directory when it was added to this process
  * @param initial the members with which the application has added the group; none if this server joins, or had stored
  *     members then
@@ -44,7 +47,6 @@ public record ApplicationLog(
         isCaughtUp = isCaughtUp && !configurations.isEmpty();
     }
 
-    /** A log has no identity, so another group with the same changes at the same indexes looks the same. */
     private enum Match {
         SAME,
         DIFFERENT,

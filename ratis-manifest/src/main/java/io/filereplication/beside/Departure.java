@@ -20,6 +20,9 @@ import org.apache.ratis.protocol.RaftPeerId;
  *       each other without its referral. The server stores this proof. The files of a deleted group need no proof, but
  *       the replies of all servers, twice, because a moving group can evade one survey.
  * </ol>
+ *
+ * <p>A server that has lost its disk, but keeps its id and address, replies like one that has deleted its groups. No
+ * reply can show the difference, so the manual requires a new id for such a server.
  */
 final class Departure {
     private Departure() {}

@@ -18,7 +18,8 @@ import org.apache.ratis.protocol.RaftPeerId;
 
 /**
  * Runs all groups of a server on one serial executor, and is the entry for events and requests. It inspects each group
- * once a second, because Ratis reports a removal or a change of members only to the application's state machine.
+ * once a second, because Ratis reports a removal or a change of members only to the application's state machine. A
+ * server that takes a snapshot and is killed within that second forgets the members before the change.
  *
  * <p>The executor never blocks, and each call of a {@link LocalGroup} has a worker of its own, so no group delays
  * another. Thread-safe. Only {@link #note} and {@link #close} block. All ids are those of the application's groups.

@@ -12,7 +12,14 @@ import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 
-/** Decides if the files of a deleted group return, on a server that remembers the new founders as its last voters. */
+/**
+ * Decides if the files of a deleted group return, on a server that remembers the new founders as its last voters.
+ *
+ * <p>A server that has missed a change can take the voters of a new group for the last ones of its earlier group. So
+ * the founders vote, and the files return only if a majority agrees and expects the same history, even if that history
+ * is the older one. The vote waits for a silent founder that could decide it. Without a majority, the group begins
+ * empty.
+ */
 record GroupReturn(Facts facts, RaftPeerId self, GroupRecord record, KnownMembers group, Survey survey) {
     GroupReturn(Facts facts, KnownMembers group) {
         this(facts, facts.self(), facts.record(), group, group.survey());

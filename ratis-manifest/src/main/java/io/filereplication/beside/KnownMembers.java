@@ -117,7 +117,8 @@ final class KnownMembers {
 
     /**
      * A server has not stored its removal if it was down then, or had an older release. Weaker signs then suffice, as
-     * long as no server that replies knows of other files.
+     * long as no server that replies knows of other files. If several returns or snapshots hide even those signs, the
+     * server takes its own files for earlier ones, which is why such files are never deleted.
      *
      * @param record that server's present one
      */

@@ -293,7 +293,10 @@ record Trail(
         return first != null && (first == fingerprint || !changes.containsValue(fingerprint));
     }
 
-    /** Returns true if a group that begins with these voters is the deleted group on its last members. */
+    /**
+     * Returns true if a group that begins with these voters is the deleted group on its last members. Release 0.7.0 has
+     * stored no last voters, so any of the servers that it knew count as such.
+     */
     boolean endsWith(Set<RaftPeerId> voters) {
         return !voters.isEmpty()
                 && (lastVoters == null ? addresses.keySet().containsAll(voters) : lastVoters.equals(voters));

@@ -18,6 +18,9 @@
  *   <li>A deleted group and its files <i>return</i> if the application adds it to exactly its last voters again.
  *   <li>A leader <i>confirms</i> the members of its group if it has committed them, and is not changing them.
  * </ul>
+ *
+ * <p>The stored facts cannot decide every reuse of an id. A failing seed justifies more code here only if a file is
+ * destroyed without a wrong call, if the application's group is harmed, or if real servers show the failure.
  */
 @io.filereplication.Internal
 @org.jspecify.annotations.NullMarked

@@ -254,7 +254,8 @@ class InterruptedArrivalTest extends ScriptedCluster {
 
     @ParameterizedTest
     @CsvSource({"1, false", "1, true", "3, false"})
-    void creatingANewGroupWithoutOneListedVoterAndAddingItLaterKeepsItsOldFilesOut(int earlierVoters, boolean isUpgraded) {
+    void creatingANewGroupWithoutOneListedVoterAndAddingItLaterKeepsItsOldFilesOut(
+            int earlierVoters, boolean isUpgraded) {
         beginLaterGroupWithoutN1(earlierVoters, isUpgraded);
 
         stalled.add(n1.peer.getId());
