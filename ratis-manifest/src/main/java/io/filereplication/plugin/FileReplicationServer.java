@@ -96,6 +96,9 @@ public final class FileReplicationServer implements AutoCloseable {
      * Without the proof, this method waits until all last known members reply that they lack the group and its
      * directory. The directories of {@code earlier_files} always stay.
      *
+     * <p><b>A server that has lost its disk must get a new id, or this call can delete the only copy.</b> With its old
+     * id and address, that server replies like one that has deleted the group.
+     *
      * <p>This server cannot trace a group that has left a server with release 0.6.0 or older, or whose manifest is
      * inside your state machine. If such a group has moved, first check that its present members have all files.
      *

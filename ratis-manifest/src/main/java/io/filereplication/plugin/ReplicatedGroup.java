@@ -356,8 +356,8 @@ public final class ReplicatedGroup {
 
     /**
      * Lets this process bootstrap the file group, although its server first started without peers. Call this on one
-     * voter, and only if the application's group has never had files: otherwise a second, empty group begins. A server
-     * that knows of a file group begins none. Never blocks.
+     * voter. The group begins empty, and abandons any files on a former member, even on one that this server does not
+     * know because it has joined through a snapshot. A server that knows of a file group begins none. Never blocks.
      *
      * <p>Such a server never bootstraps by itself, because former members may have the files. Neither does a new server
      * if at least half of the voters in its {@code RaftGroup} have left. You need this call only if all voters are such
