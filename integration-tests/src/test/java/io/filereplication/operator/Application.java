@@ -1,6 +1,7 @@
 package io.filereplication.operator;
 
 import io.filereplication.cluster.TestCluster;
+import io.filereplication.manifest.Manifest;
 import io.filereplication.plugin.FileReplicationServer;
 import io.filereplication.s3.S3Endpoint;
 import java.io.File;
@@ -121,7 +122,8 @@ public final class Application {
                 .setStateMachine(new Counter())
                 .setFiles(Path.of(settings.data()), settings.dataPort())
                 .build();
-        new ManifestRecorder(settings.id(), server.group(GROUP).manifest(), this::send).start();
+        Manifest manifest = server.group(GROUP).manifest();
+        new ManifestRecorder(settings::id, () -> manifest, this::send).start();
         server.start();
         InetSocketAddress anyPort = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
         return S3Endpoint.newBuilder(server.files(GROUP), anyPort, Path.of(settings.s3Keys()))

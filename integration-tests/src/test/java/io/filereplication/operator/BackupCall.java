@@ -1,17 +1,14 @@
 package io.filereplication.operator;
 
-import io.filereplication.node.command.ControlServer;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.proto.ControlProtocol.BackupProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
-import io.filereplication.plugin.FileReplicationNode;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 
-/** Sends the request of {@code fr backup} to a node in this JVM, through a control socket. */
+/** Sends the request of {@code fr backup} to a node in this JVM, through its control socket. */
 final class BackupCall {
     private static final String NAME = "2027-01-01T00-00-00Z";
 
@@ -20,31 +17,26 @@ final class BackupCall {
     /** Makes a backup of a running machine, and writes it into the ledger. Returns the result, for people. */
     static String backUp(Machine machine, Ledger ledger, boolean isLocal) throws IOException {
         Path backup = machine.scratch().resolve("backups").resolve(NAME);
-        // The path of a socket has at most about 100 bytes.
-        Path socket = Files.createTempDirectory("campaign").resolve("socket");
         try {
-            long index = run(machine.node(), machine.storageRoot(), socket, backup, isLocal, Views.WAIT);
+            long index = run(machine.socket(), backup, isLocal, Views.WAIT);
             machine.process().workload().views().add(ledger, "backup", index, backup);
             return "index " + index;
         } catch (CommandFailure e) {
             return e.getMessage();
         } finally {
             DiskImage.delete(backup.getParent());
-            DiskImage.delete(socket.getParent());
         }
     }
 
     /** Writes the backup {@code target}, and returns its log index. */
-    private static long run(
-            FileReplicationNode node, Path storageRoot, Path socket, Path target, boolean isLocal, Duration wait)
+    private static long run(Path socket, Path target, boolean isLocal, Duration wait)
             throws IOException, CommandFailure {
         BackupProto.Builder backup = BackupProto.newBuilder()
                 .setDirectory(target.getParent().toString())
                 .setName(target.getFileName().toString())
                 .setLocal(isLocal)
                 .setWaitMillis(wait.toMillis());
-        try (ControlServer server = ControlServer.listen(socket, node.group(), "campaign", storageRoot);
-                ControlClient client = ControlClient.connect(socket)) {
+        try (ControlClient client = ControlClient.connect(socket)) {
             return client.run(RequestProto.newBuilder().setBackup(backup), reply -> {})
                     .getTotalsOrThrow("log_index");
         }

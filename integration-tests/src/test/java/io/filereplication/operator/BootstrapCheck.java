@@ -26,6 +26,10 @@ final class BootstrapCheck {
         known.add(history);
     }
 
+    boolean isKnown(UUID history) {
+        return known.contains(history);
+    }
+
     /** Notes the state of one run of a node. {@code history} may be null. */
     void saw(Object run, UUID history, boolean isWaiting) {
         histories.put(run, history);

@@ -122,7 +122,7 @@ final class Campaign {
 
     private Cluster open(Path directory) throws IOException {
         return switch (settings.shape()) {
-            case NODES -> new Machines(directory, settings.electionTimeout(), seed, clients, this::note);
+            case NODES -> new Machines(directory, settings, seed, clients, this::note);
             case EMBEDDED -> new Servers(directory, settings, seed, clients, this::note);
         };
     }

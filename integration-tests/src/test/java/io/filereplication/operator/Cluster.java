@@ -12,10 +12,10 @@ import java.util.UUID;
  * campaign's thread uses it.
  */
 interface Cluster extends AutoCloseable {
-    /** Starts the first members, and waits until they work. */
+    /** Starts the first members, and waits until they work. The cluster may get a past first. */
     void bootstrap(Random random, Duration bound) throws IOException, InterruptedException;
 
-    /** The running nodes. Between two rounds, these are the members. */
+    /** The running nodes without listeners. Between two rounds, these are the voters. */
     List<NodeProcess> processes();
 
     /** The machine on which a node runs. */

@@ -16,18 +16,25 @@ final class InProcessNode extends NodeProcess {
     private static final Duration FLUSH_TIMEOUT = Duration.ofSeconds(30);
 
     private final FileReplicationNode node;
+    private final ManifestRecorder recorder;
     private final S3Endpoint endpoint;
 
     /** Starts {@code node} and its clients. */
     InProcessNode(Machine machine, FileReplicationNode node, Workload.Shared shared, Path s3Keys, long seed)
             throws IOException {
-        super(machine.id(), shared);
+        super(machine.name(), shared);
         this.node = node;
-        new ManifestRecorder(machine.id(), node.group().manifest(), this::saw).start();
+        recorder = new ManifestRecorder(this::id, node.group()::manifest, this::saw);
+        recorder.start();
         node.start();
         InetSocketAddress anyPort = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
         endpoint = S3Endpoint.newBuilder(node.files(), anyPort, s3Keys).start();
-        startClients(endpoint.address().getPort(), machine.scratch(), machine.wanted(), seed);
+        startClients(endpoint.address().getPort(), machine.scratch(), machine.wanted(this::id), seed);
+    }
+
+    /** The present id. It changes when the node finds that it has lost its log. */
+    String id() {
+        return node.server().getId().toString();
     }
 
     FileReplicationNode node() {
@@ -36,6 +43,7 @@ final class InProcessNode extends NodeProcess {
 
     @Override
     <T> CompletableFuture<T> call(Task<T> task) {
+        recorder.watchSession();
         try {
             return task.start(node.group());
         } catch (Exception e) {

@@ -82,7 +82,8 @@ abstract class NodeProcess {
         Ledger ledger = shared.ledger.get();
         if (observation instanceof Sample sample) {
             if (lastSample
-                    .filter(last -> !last.history().equals(sample.history()))
+                    .filter(last ->
+                            last.node().equals(sample.node()) && !last.history().equals(sample.history()))
                     .isPresent()) {
                 ledger.violations.add(id + " took the manifest of another history at index " + sample.index());
             }

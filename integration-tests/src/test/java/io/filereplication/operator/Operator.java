@@ -1,6 +1,9 @@
 package io.filereplication.operator;
 
+import io.filereplication.Problem.Code;
 import io.filereplication.cluster.FaultyProxy.Outage;
+import io.filereplication.cluster.Fr;
+import io.filereplication.operator.Machine.Duty;
 import io.filereplication.operator.Machine.Entry;
 import io.filereplication.operator.ProxyNetwork.Link;
 import io.filereplication.operator.Step.Who;
@@ -20,6 +23,8 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -38,18 +43,23 @@ final class Operator implements Cluster.Round {
     private final Machines cluster;
     private final Promise promise;
     private final BootstrapCheck bootstraps;
+    private final Replacements replacements;
     private final List<Thread> changes = new ArrayList<>();
     private List<Machine> cast = List.of();
-    private List<String> members;
+    /** The machines of the voters, as the operator saw them last. */
+    private List<Machine> members;
+
+    private boolean hadStaleList;
     /** Removals that may still happen. */
     private int openRemovals;
 
     private Random random = new Random(0);
 
-    Operator(Machines cluster, Promise promise, BootstrapCheck bootstraps, List<String> members) {
+    Operator(Machines cluster, Promise promise, BootstrapCheck bootstraps, List<Machine> members) {
         this.cluster = cluster;
         this.promise = promise;
         this.bootstraps = bootstraps;
+        this.replacements = new Replacements(cluster, promise);
         this.members = members;
     }
 
@@ -76,9 +86,18 @@ final class Operator implements Cluster.Round {
                         true);
             case LOSE_DISK -> damage(machines, Part.EVERYTHING, false, false);
             case LOSE_DISK_RECKLESSLY -> damage(machines, Part.EVERYTHING, false, true);
-            case ADD ->
-                cluster.spares().isEmpty() ? "no spare" : add(cluster.spares().get(0));
-            case START_SPARE -> cluster.spares().isEmpty() ? "no spare" : startSpare();
+            case LOSE_MACHINE -> loseMachine(machines.get(0));
+            case LOSE_ONLY_COPY -> replacements.loseOnlyCopy(machines.get(0), random.nextBoolean());
+            case COPY_DIRECTORY ->
+                replacements.copyDirectory(machines.get(0), anyOf(List.of(Part.EVERYTHING, Part.RAFT_DIRECTORY)));
+            case REPLACE_AND_REVIVE -> replacements.replaceAndRevive(machines.get(0));
+            case CHANGE_ADDRESSES -> changeAddresses(machines);
+            case ADD -> withSpare(this::add);
+            case START_SPARE -> withSpare(this::startSpare);
+            case LIST_SPARE -> withSpare(spare -> listSpare(spare, machines.get(0)));
+            case ADD_LISTENER -> select(Who.LISTENER).isEmpty() ? withSpare(this::addListener) : "there is one";
+            case CHANGE_ROLE -> changeRole(machines.get(0));
+            case REMOVE_BY_NAME -> removeByName(machines.get(0));
             case REMOVE -> remove(machines.get(0), false).text();
             case REMOVE_BY_FORCE -> remove(machines.get(0), true).text();
             case RECONFIGURE -> reconfigure(machines.get(0));
@@ -110,9 +129,19 @@ final class Operator implements Cluster.Round {
     private void watchBootstraps() {
         for (Machine machine : cluster.running()) {
             UUID history = machine.node().group().manifest().history();
-            bootstraps.saw(
-                    machine.process(), history, history == null && Repair.says(machine, "waits until the group of"));
+            if (history != null && !bootstraps.isKnown(history) && forbidsBootstrap()) {
+                throw new Violation(machine + " has a second history, although it lists a member that has the first");
+            }
+            bootstraps.saw(machine.process(), history, history == null && machine.reports(Code.AWAITING_LEADER));
         }
+    }
+
+    /** A node with {@code node.join} waits for each listed member, so one intact disk prevents a second group. */
+    private boolean forbidsBootstrap() {
+        return !hadStaleList
+                && cluster.installed().stream().noneMatch(machine -> machine.entry() == Entry.LISTED)
+                && cluster.installed().stream()
+                        .anyMatch(machine -> machine.duty() == Duty.MEMBER && !promise.isDamaged(machine.number));
     }
 
     /** First waits for the commands that still run. They end by their own timeouts. */
@@ -136,9 +165,11 @@ final class Operator implements Cluster.Round {
             case ANY -> List.of(anyOf(cluster.installed()));
             case UNFILTERED ->
                 cast.stream()
-                        .filter(machine -> !machine.isFiltered() && members.contains(machine.id()))
+                        .filter(machine -> !machine.isFiltered() && members.contains(machine))
                         .limit(1)
                         .toList();
+            case LISTENER ->
+                cluster.installed().stream().filter(Machine::isListener).toList();
             case ALL -> cluster.installed();
             case FIRST -> cast.stream().limit(1).toList();
             case ALL_BUT_FIRST -> cast.stream().skip(1).toList();
@@ -151,12 +182,17 @@ final class Operator implements Cluster.Round {
 
     private String cast() {
         Optional<Machine> leader = cluster.leader();
-        leader.ifPresent(machine -> members = Machines.members(machine));
-        cast = new ArrayList<>(
-                members.stream().flatMap(id -> cluster.withId(id).stream()).toList());
+        leader.ifPresent(machine -> members = owners(machine.status().members().stream()
+                .filter(member -> !member.isListener())
+                .map(member -> member.id().value())));
+        cast = new ArrayList<>(members);
         Collections.shuffle(cast, random);
         leader.filter(cast::remove).ifPresent(cast::add);
         return cast.toString();
+    }
+
+    private List<Machine> owners(Stream<String> ids) {
+        return ids.sorted().flatMap(id -> cluster.owner(id).stream()).distinct().toList();
     }
 
     private interface Act {
@@ -183,6 +219,7 @@ final class Operator implements Cluster.Round {
 
     private String start(Machine machine, boolean isStale) throws IOException {
         if (isStale) {
+            hadStaleList = true;
             cluster.startStale(machine, random);
         } else {
             cluster.start(machine);
@@ -219,32 +256,115 @@ final class Operator implements Cluster.Round {
         });
     }
 
-    private String startSpare() throws IOException {
-        Machine spare = cluster.spares().get(0);
-        spare.install(anyOf(List.of(Entry.JOINING, Entry.JOINING, Entry.LISTED, Entry.LISTED_AND_JOINING)), false);
+    /** Only a voter that replaces itself can change its address without a restart of the others. */
+    private String loseMachine(Machine machine) throws IOException, InterruptedException {
+        boolean isLost =
+                promise.objection(machine.number, Part.EVERYTHING, false).isEmpty();
+        String result = damage(List.of(machine), Part.EVERYTHING, false, false);
+        if (!isLost || machine.entry() != Entry.JOINING || machine.duty() != Duty.MEMBER || machine.isListener()) {
+            return result;
+        }
+        cluster.move(machine);
+        return result + " and its address";
+    }
+
+    private String changeAddresses(List<Machine> moved) throws IOException, InterruptedException {
+        List<Machine> running = cluster.running();
+        stop(running, false);
+        for (Machine machine : moved) {
+            cluster.move(machine);
+        }
+        // The procedure gives every node the addresses of all members.
+        cluster.installed().stream()
+                .filter(machine -> machine.entry() == Entry.OUTSIDE)
+                .forEach(Machine::letJoin);
+        return each(running, machine -> start(machine, false));
+    }
+
+    private String withSpare(Act act) throws IOException, InterruptedException {
+        return cluster.spares().isEmpty() ? "no spare" : act.on(cluster.spares().get(0));
+    }
+
+    private String startSpare(Machine spare) throws IOException {
+        spare.install(anyOf(List.of(Entry.JOINING, Entry.JOINING, Entry.FIXED_ID, Entry.LISTED)), false);
         return spare + " " + spare.entry() + " " + start(spare, random.nextInt(3) == 0);
+    }
+
+    private String listSpare(Machine spare, Machine restarted) throws IOException, InterruptedException {
+        spare.install(Entry.LISTED, false);
+        stop(List.of(restarted), false);
+        String result = "lists " + spare + " " + start(restarted, false);
+        if (random.nextBoolean()) {
+            return result;
+        }
+        spare.uninstall(true);
+        return result + ", which never comes";
     }
 
     private String add(Machine spare) throws IOException, InterruptedException {
         spare.install(Entry.OUTSIDE, random.nextInt(3) == 0);
-        long filtered = members.stream()
-                .flatMap(id -> cluster.withId(id).stream())
-                .filter(Machine::isFiltered)
-                .count();
+        long filtered = members.stream().filter(Machine::isFiltered).count();
         if (spare.isFiltered() && 2 * filtered >= members.size()) {
             // The operator's filters leave a file to a minority of the voters, which no check can prevent.
             promise.forceOut(spare.number);
         }
-        cluster.start(spare);
-        RaftPeer peer = cluster.peer(spare);
-        return spare + " "
-                + change(false, change -> change.add(peer, timeout())).text();
+        return startAndAdd(spare);
+    }
+
+    private String startAndAdd(Machine outside) throws IOException, InterruptedException {
+        cluster.start(outside);
+        RaftPeer peer = cluster.peer(outside);
+        Result result = change(false, change -> change.add(peer, timeout()));
+        if (result.isDone()) {
+            outside.letJoin();
+        }
+        return outside + " " + result.text();
+    }
+
+    private String addListener(Machine spare) throws IOException, InterruptedException {
+        spare.install(anyOf(List.of(Entry.JOINING, Entry.JOINING, Entry.OUTSIDE)), false);
+        spare.setListener(true);
+        return spare.entry() == Entry.OUTSIDE ? startAndAdd(spare) : spare + " " + start(spare, false);
+    }
+
+    /** If the removal fails, the repair completes the procedure. */
+    private String changeRole(Machine machine) throws IOException, InterruptedException {
+        Result removal = remove(machine, false);
+        machine.assign(Duty.NEW);
+        machine.setListener(!machine.isListener());
+        machine.letJoin();
+        if (!removal.isDone()) {
+            return removal.text();
+        }
+        stop(List.of(machine), false);
+        return removal.text() + "; restarted " + start(machine, false);
+    }
+
+    /** The command must fail and name the id. The repair notices if it has removed the member. */
+    private String removeByName(Machine machine) {
+        String id = machine.id();
+        Predicate<Machine> knowsOnlyTheId = asked -> Machines.members(asked).stream()
+                .filter(machine::hasHad)
+                .toList()
+                .equals(List.of(id));
+        Optional<Machine> leader = cluster.leader().filter(knowsOnlyTheId);
+        if (id.equals(machine.name()) || leader.isEmpty()) {
+            return "no member has a new id of this name";
+        }
+        Fr.Said said = leader.get()
+                .fr("member", "remove", machine.name(), "--wait", timeout().toMillis() + "ms");
+        String text = (said.out() + said.err()).strip();
+        if (knowsOnlyTheId.test(leader.get()) && (said.code() == 0 || !text.contains(id))) {
+            throw new Violation("member remove " + machine.name() + " must fail and name " + id + ": " + said);
+        }
+        return text;
     }
 
     private Result remove(Machine machine, boolean isForced) throws InterruptedException {
         if (isForced) {
             promise.forceOut(machine.number);
         }
+        machine.assign(Duty.DISMISSED);
         RaftPeerId id = RaftPeerId.valueOf(machine.id());
         return change(true, change -> (isForced ? change.force() : change).remove(id, timeout()));
     }
@@ -269,18 +389,27 @@ final class Operator implements Cluster.Round {
             return "not safe";
         }
         promise.forceOut(leader.number);
+        leader.assign(Duty.DISMISSED);
         List<RaftPeer> others = now.getCurrentPeers().stream()
                 .filter(peer -> !peer.getId().equals(server.getId()))
                 .toList();
-        var unused = server.setConfigurationAsync(
-                new SetConfigurationRequest(ClientId.randomId(), server.getId(), group, 1, others));
+        var unused = server.setConfigurationAsync(new SetConfigurationRequest(
+                ClientId.randomId(),
+                server.getId(),
+                group,
+                1,
+                others,
+                List.copyOf(now.getCurrentPeers(RaftPeerRole.LISTENER))));
         return open(true, "requested").text();
     }
 
     private String replace(Machine machine) throws IOException, InterruptedException {
+        if (machine.entry() != Entry.LISTED) {
+            // A node with node.join could be a member again before its disk is erased.
+            machine.stop();
+        }
         Result removal = remove(machine, false);
-        if (!removal.isDone() || machine.entry() == Entry.JOINING || machine.entry() == Entry.LISTED_AND_JOINING) {
-            // A node that may join can be a member again at any time.
+        if (!removal.isDone()) {
             return removal.text();
         }
         machine.stop();
@@ -296,9 +425,8 @@ final class Operator implements Cluster.Round {
 
     /** Runs the command on any member. The operator goes on if it takes long, as in another terminal. */
     private Result change(boolean isRemoval, Command command) throws InterruptedException {
-        List<Machine> running = cluster.running().stream()
-                .filter(machine -> members.contains(machine.id()))
-                .toList();
+        List<Machine> running =
+                cluster.running().stream().filter(members::contains).toList();
         if (running.isEmpty()) {
             return new Result(false, "no member runs");
         }
@@ -310,10 +438,7 @@ final class Operator implements Cluster.Round {
         thread.start();
         try {
             List<RaftPeer> voters = task.get(2 * timeout().toMillis(), TimeUnit.MILLISECONDS);
-            members = voters.stream()
-                    .map(peer -> peer.getId().toString())
-                    .sorted()
-                    .toList();
+            members = owners(voters.stream().map(peer -> peer.getId().toString()));
             promise.votersAre(voters.size() - openRemovals);
             return new Result(true, "on " + asked + ": " + members);
         } catch (TimeoutException e) {
@@ -344,7 +469,7 @@ final class Operator implements Cluster.Round {
     private String recover(Machine machine) throws IOException, InterruptedException {
         String result = new Recovery(cluster, promise).recover(machine);
         if (machine.isRunning()) {
-            members = List.of(machine.id());
+            members = List.of(machine);
             bootstraps.allow(machine.node().group().manifest().history());
         }
         return result;
@@ -412,7 +537,8 @@ final class Operator implements Cluster.Round {
                 BOOTSTRAP_TIMEOUT,
                 () -> cluster.leader().isPresent()
                         || cluster.running().stream()
-                                .noneMatch(machine -> Repair.says(machine, "starts for the first time")));
+                                .noneMatch(machine ->
+                                        machine.entry() == Entry.LISTED && machine.says("starts for the first time")));
         return cluster.leader().map(leader -> leader + " leads").orElse("no leader");
     }
 

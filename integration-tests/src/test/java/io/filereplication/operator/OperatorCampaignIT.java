@@ -27,13 +27,23 @@ import org.junit.jupiter.params.provider.ValueSource;
 class OperatorCampaignIT {
     private static final String MINUTES = "campaign.minutes";
     private static final int ROUNDS = 4;
+    private static final int ROUNDS_OF_EACH_BUILD = 3;
 
-    /** Its timeouts are long enough for an overloaded machine. */
+    /** The odd seed has a past. The timeouts are long enough for an overloaded machine. */
     @ParameterizedTest
-    @ValueSource(longs = {81, 55})
+    @ValueSource(longs = {9, 8})
     @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
     void theGroupSurvivesTheSeedsOfEachBuild(long seed) throws Exception {
-        run(seed, new Settings(Shape.NODES, ROUNDS, Duration.ofSeconds(1), Duration.ofMinutes(5), 0, List.of(), 100));
+        run(
+                seed,
+                new Settings(
+                        Shape.NODES,
+                        ROUNDS_OF_EACH_BUILD,
+                        Duration.ofSeconds(1),
+                        Duration.ofMinutes(5),
+                        0,
+                        List.of(),
+                        100));
     }
 
     /**

@@ -22,7 +22,12 @@ final class Plan {
     static List<Step> round(Random random) {
         Plan plan = new Plan(random);
         plan.add(Action.WRITE);
-        for (int moves = 1 + random.nextInt(3); moves > 0; moves--) {
+        int moves = 1 + random.nextInt(3);
+        if (random.nextInt(3) == 0) {
+            moves--;
+            plan.replaceInHealthyGroup();
+        }
+        for (; moves > 0; moves--) {
             plan.add(Action.CAST);
             plan.move();
         }
@@ -105,8 +110,17 @@ final class Plan {
         add(Action.RECOVER);
     }
 
+    /** These steps demand an outcome, so no other fault may precede them in their round. */
+    private void replaceInHealthyGroup() {
+        add(Action.CAST);
+        add(
+                oneOf(Action.LOSE_ONLY_COPY, Action.LOSE_ONLY_COPY, Action.COPY_DIRECTORY, Action.REPLACE_AND_REVIVE),
+                oneOf(Who.FIRST, Who.LEADER));
+        add(Action.WRITE);
+    }
+
     private void move() {
-        switch (random.nextInt(22)) {
+        switch (random.nextInt(30)) {
             case 0, 1, 2, 3 -> laggingMembersMeetDamage();
             case 4, 5, 6 -> disturbDownload();
             case 7, 8 -> changeMembersWhileOneIsAway();
@@ -114,6 +128,9 @@ final class Plan {
             case 11, 12 -> readFromSlowMember();
             case 13 -> recover();
             case 14, 15 -> loseAllButOneDisk();
+            case 16, 17, 18 -> changeAddresses();
+            case 19, 20 -> replaceAtAnotherAddress();
+            case 21, 22, 23 -> useListener();
             default -> singleSteps(3 + random.nextInt(5));
         }
     }
@@ -142,9 +159,49 @@ final class Plan {
 
     private void changeMembers() {
         Action action = oneOf(
-                Action.ADD, Action.START_SPARE, Action.REMOVE, Action.REMOVE, Action.REMOVE_BY_FORCE, Action.REPLACE);
+                Action.ADD,
+                Action.START_SPARE,
+                Action.LIST_SPARE,
+                Action.REMOVE,
+                Action.REMOVE,
+                Action.REMOVE_BY_FORCE,
+                Action.REMOVE_BY_NAME,
+                Action.REPLACE);
         boolean isOfSpare = action == Action.ADD || action == Action.START_SPARE;
         add(action, isOfSpare ? Who.NOBODY : oneOf(Who.LEADER, Who.LEADER, Who.ANY, Who.NEXT));
+    }
+
+    /** Afterwards, the group's configuration has the old addresses until its next change. */
+    private void changeAddresses() {
+        add(Action.CHANGE_ADDRESSES, oneOf(Who.ALL, Who.ALL, Who.ALL_BUT_FIRST, Who.FIRST));
+        add(Action.WRITE);
+        switch (random.nextInt(3)) {
+            case 0 -> changeMembers();
+            case 1 -> {
+                add(Action.LOSE_DISK, Who.ANY);
+                add(Action.START, Who.ALL);
+            }
+            default -> add(Action.REMOVE_BY_NAME, Who.ANY);
+        }
+    }
+
+    /** The replacement gets the new list before the others. */
+    private void replaceAtAnotherAddress() {
+        add(Action.LOSE_MACHINE, Who.FIRST);
+        add(Action.START, Who.FIRST);
+        add(Action.WRITE);
+        maybe(Action.REMOVE_BY_NAME, Who.FIRST);
+        singleSteps(random.nextInt(3));
+    }
+
+    private void useListener() {
+        add(Action.ADD_LISTENER);
+        add(Action.WRITE);
+        Action action = oneOf(
+                Action.CHANGE_ROLE, Action.CHANGE_ROLE, Action.LOSE_DISK, Action.REMOVE, Action.KILL, Action.RECOVER);
+        add(action, action == Action.CHANGE_ROLE ? oneOf(Who.LISTENER, Who.FIRST) : Who.LISTENER);
+        add(Action.WRITE);
+        maybe(Action.START, Who.ALL);
     }
 
     /** The members that missed changes start beside one that had them, and may have forgotten them. */
@@ -219,7 +276,8 @@ final class Plan {
     }
 
     /**
-     * The others bootstrap again, or their logs diverge. The intact member returns during their bootstrap, or after it.
+     * Without {@code node.join}, the others bootstrap again. Their logs may also diverge. The intact member returns
+     * during their bootstrap, or after it.
      */
     private void loseAllButOneDisk() {
         add(Action.TAKE_IMAGE, Who.ALL);

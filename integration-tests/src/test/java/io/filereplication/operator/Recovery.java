@@ -3,7 +3,7 @@ package io.filereplication.operator;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.operator.Ledger.Sample;
-import io.filereplication.operator.Machine.Entry;
+import io.filereplication.operator.Machine.Duty;
 import io.filereplication.plugin.RecoveryReport;
 import java.io.IOException;
 import java.time.Duration;
@@ -28,8 +28,8 @@ final class Recovery {
     }
 
     /**
-     * The runbook for a lost quorum: compares the survivors, recovers the best one, and empties the other Raft
-     * directories.
+     * The runbook for a lost quorum: compares the survivors, recovers the best one, and lets the others join with empty
+     * Raft directories.
      */
     String recoverBest() throws IOException, InterruptedException {
         Map<Machine, RecoveryReport> reports = new HashMap<>();
@@ -44,17 +44,22 @@ final class Recovery {
                                 .thenComparingLong(RecoveryReport::lastIndex)));
         for (Machine machine : cluster.installed()) {
             if (!best.equals(Optional.of(machine))) {
-                machine.uninstall(true);
+                machine.discardLog();
+                machine.assign(machine.duty() == Duty.RETIRED ? Duty.RETIRED : Duty.NEW);
             }
         }
         promise.alarm();
+        String result = "no log is left, so the voters begin a new group";
         if (best.isPresent()) {
-            return "recover " + best.get() + ": " + recover(best.get());
+            result = "recover " + best.get() + ": " + recover(best.get());
+        } else {
+            // The first list of a group must not have a listener.
+            cluster.installed().forEach(machine -> machine.setListener(false));
         }
-        Machine founder = cluster.spares().get(0);
-        founder.install(Entry.LISTED, false);
-        cluster.start(founder);
-        return "no log is left, so " + founder + " begins a new group";
+        for (Machine machine : cluster.listed()) {
+            cluster.start(machine);
+        }
+        return result;
     }
 
     private Optional<RecoveryReport> preview(Machine machine) {
@@ -79,11 +84,10 @@ final class Recovery {
             return e.getMessage();
         }
         promise.recovered(machine.id());
+        machine.setListener(false);
+        machine.assign(Duty.NEW);
         cluster.start(machine);
-        if (!machine.isRunning()
-                || !Polling.until(
-                        START_TIMEOUT,
-                        () -> Repair.succeeds(machine.node().files().awaitCurrent()))) {
+        if (!machine.isRunning() || !Polling.until(START_TIMEOUT, machine.process()::isCurrent)) {
             throw new Violation("The recovered node does not work: " + machine.describe());
         }
         before.ifPresent(sample -> requireKept(sample, machine.manifest()));

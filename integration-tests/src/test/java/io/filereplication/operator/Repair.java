@@ -3,14 +3,18 @@ package io.filereplication.operator;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
+import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.cluster.Fr;
 import io.filereplication.operator.Ledger.Outcome;
+import io.filereplication.operator.Machine.Duty;
 import io.filereplication.operator.Machine.Entry;
 import io.filereplication.plugin.FileReplicationNode.Refusal;
 import io.filereplication.plugin.MemberChange;
 import io.filereplication.plugin.MemberChangeException;
+import io.filereplication.status.NodeStatus;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.time.Deadline;
 import java.io.IOException;
@@ -18,23 +22,30 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeSet;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeerId;
 
 /**
- * The operator after the faults have ended. Decides only by the status, refusals and exceptions, until the group has
- * its size again, and each member accepts a put and has its files. The {@link Promise} tells which of these actions
- * must never be necessary.
+ * The operator after the faults have ended. Chooses the machines that should be members, and then only follows the
+ * advice of the status, of refusals and of exceptions. A node that joins or replaces itself gets no help. The repair
+ * ends when the members are exactly these machines, each accepts a put and has its files, and {@code fr status --check}
+ * passes. The {@link Promise} tells which actions must never be necessary.
  */
 final class Repair {
     private static final Duration PAUSE = Duration.ofMillis(100);
@@ -46,10 +57,13 @@ final class Repair {
     private final Promise promise;
     private final int size;
     private final Consumer<String> diary;
-    /** Nodes that the operator has started so that they join. */
+    /** The ids that have followed the advice to join. Once must be enough. */
     private final Set<String> invited = new HashSet<>();
     /** Members that have accepted a put. */
     private final Set<String> writing = new HashSet<>();
+
+    /** The side that the operator keeps after a split brain: the first one that has a leader. */
+    private Optional<UUID> history = Optional.empty();
 
     private Deadline election;
     private String obstacle = "";
@@ -62,13 +76,19 @@ final class Repair {
         this.election = nextElection();
     }
 
-    static boolean says(Machine machine, String words) {
-        return machine.status().problems().stream().anyMatch(problem -> problem.contains(words));
-    }
-
     /** Afterwards, exactly the members run, and all other machines are spares. */
     void run(Duration bound) throws IOException, InterruptedException {
+        chooseMachines();
+        // After a second history, and without other members in the list, nodes may not find each other.
+        List<Machine> unconnected = cluster.running().stream()
+                .filter(machine ->
+                        machine.entry() == Entry.OUTSIDE || (!promise.keepsLog() && cluster.hasOutdatedList(machine)))
+                .toList();
+        cluster.stop(unconnected);
         for (Machine machine : cluster.installed()) {
+            if (machine.entry() == Entry.OUTSIDE) {
+                machine.letJoin();
+            }
             cluster.start(machine);
         }
         election = nextElection();
@@ -81,10 +101,40 @@ final class Repair {
             Polling.pause(PAUSE);
         }
         for (Machine machine : cluster.installed()) {
-            if (!machine.isRunning()) {
+            if (machine.duty() == Duty.RETIRED) {
                 machine.uninstall(false);
+            } else {
+                machine.assign(Duty.MEMBER);
             }
         }
+    }
+
+    /** Takes dismissed voters back until the group has its size, and retires the rest. */
+    private void chooseMachines() {
+        List<Machine> dismissed = cluster.installed().stream()
+                .filter(machine -> machine.duty() == Duty.DISMISSED)
+                .toList();
+        dismissed.forEach(machine -> machine.assign(Duty.RETIRED));
+        for (Machine machine : dismissed) {
+            if (!machine.isListener() && chosen(false).size() < size) {
+                machine.assign(Duty.NEW);
+            }
+        }
+        retireSurplus();
+        diary.accept("the voters should be " + chosen(false) + ", and the listeners " + chosen(true));
+    }
+
+    private void retireSurplus() {
+        Stream.concat(
+                        chosen(false).stream().skip(Machines.MAX_VOTERS),
+                        chosen(true).stream().skip(1))
+                .forEach(machine -> machine.assign(Duty.RETIRED));
+    }
+
+    private List<Machine> chosen(boolean listeners) {
+        return cluster.listed().stream()
+                .filter(machine -> machine.isListener() == listeners)
+                .toList();
     }
 
     /** Looks at the group once, and takes at most a few actions. */
@@ -92,34 +142,54 @@ final class Repair {
         for (Machine machine : cluster.running()) {
             follow(machine);
         }
-        Optional<Machine> leader = cluster.leader()
-                .filter(machine -> succeeds(machine.node().files().awaitCurrent()));
-        if (leader.isEmpty()) {
+        Optional<Machine> found = leader();
+        if (found.isEmpty()) {
             startStoppedMembers();
             if (!promise.keepsLog() && election.isOver()) {
                 diary.accept(new Recovery(cluster, promise).recoverBest());
+                retireSurplus();
+                invited.clear();
+                history = Optional.empty();
                 election = nextElection();
             }
             return not("no leader commits");
         }
         election = nextElection();
-        List<String> members = Machines.members(leader.get());
-        if (!members.contains(leader.get().id())) {
-            return not(leader.get() + " was removed, but still leads");
+        Machine leader = found.get();
+        List<NodeStatus.Member> members = leader.status().members();
+        requireNobodyEvicted(members);
+        if (!hasOnlyUsableLogs(leader)) {
+            return false;
         }
-        dealWithStrangers(members, leader.get());
-        return hasOnlyLivingMembers(members, leader.get())
-                && hasNobodyWaiting(members)
-                && hasNoLostFiles(leader.get())
-                && hasEnoughUnfilteredMembers()
-                && hasItsSize(members, leader.get())
-                && hasNoProblems()
+        deleteUnavailableFiles(leader);
+        removeFormerMembers(members, leader);
+        stopRetiredMachines(members);
+        installMissingVoters();
+        return hasEnoughUnfilteredVoters()
+                && hasExactlyItsMembers(leader)
+                && hasAcceptedTheManifest()
                 && acceptsPuts()
                 && hasAllFiles()
-                && members.equals(Machines.members(leader.get()));
+                && passesTheCheck()
+                && hasExactlyItsMembers(leader);
     }
 
-    /** A node may have become a member just before the operator stopped it. */
+    /** Returns a leader of the chosen history that commits. */
+    private Optional<Machine> leader() {
+        Optional<Machine> leader = cluster.running().stream()
+                .filter(machine -> machine.status().role() == NodeStatus.Role.LEADER && !hasOtherHistory(machine))
+                .max(Comparator.comparingLong(machine -> machine.status().term()))
+                .filter(machine -> machine.process().isCurrent());
+        history = history.or(() -> leader.map(machine -> machine.process().history()));
+        return leader;
+    }
+
+    private boolean hasOtherHistory(Machine running) {
+        UUID own = running.process().history();
+        return own != null && history.filter(chosen -> !chosen.equals(own)).isPresent();
+    }
+
+    /** A retired machine may have become a member just before the operator stopped it. */
     private void startStoppedMembers() throws IOException {
         for (Machine asked : cluster.running()) {
             for (String id : Machines.members(asked)) {
@@ -134,193 +204,240 @@ final class Repair {
 
     /** Does what a node's own status asks for. */
     private void follow(Machine machine) throws IOException, InterruptedException {
-        if (promise.keepsLog() && says(machine, "have diverged")) {
+        if (promise.keepsLog() && machine.reports(Code.LOGS_DIVERGED)) {
             throw new Violation("The logs have diverged, although only a minority of the disks was damaged");
         }
-        if (says(machine, "have diverged") || says(machine, "another history")) {
+        if (machine.reports(Code.LOGS_DIVERGED) || machine.says("another history")) {
             promise.alarm();
         }
+        boolean isChosen = machine.duty() != Duty.RETIRED;
         if (machine.node()
                 .group()
                 .raftProblem()
                 .filter(RaftHealth.Problem::needsRestart)
                 .isPresent()) {
-            diary.accept("restart " + machine.describe());
-            cluster.restart(machine);
+            restart("restart ", machine);
+        } else if (isChosen && needsInvitation(machine) && invited.add(machine.id())) {
+            machine.letJoin();
+            restart("let join ", machine);
+        } else if (isChosen && needsPresentList(machine)) {
+            restart("correct the list of ", machine);
+        } else if (machine.reports(Code.JOINING) && machine.says("filter")) {
+            cluster.liftFilters();
         }
     }
 
-    /** Nodes outside the group join if the group needs them and they say that they can. The others are stopped. */
-    private void dealWithStrangers(List<String> members, Machine leader) throws IOException, InterruptedException {
-        for (Machine machine : cluster.running()) {
-            boolean isUsable = unusable(machine, leader).isEmpty();
-            if (members.contains(machine.id()) || (isUsable && invited.contains(machine.id()))) {
-                continue;
+    private static boolean needsInvitation(Machine machine) {
+        return machine.node().refused().filter(Refusal::canJoin).isPresent()
+                || (machine.reports(Code.REMOVED) && !machine.reports(Code.JOINING));
+    }
+
+    /** A listed machine that the group never added either joins now, or must leave the list. */
+    private boolean needsPresentList(Machine machine) {
+        Set<String> names = cluster.list().keySet();
+        boolean listsStranger =
+                machine.problems(Code.NEVER_ADDED).stream().anyMatch(problem -> !names.containsAll(membersIn(problem)));
+        return cluster.hasOutdatedList(machine)
+                && (listsStranger || machine.reports(Code.AWAITING_GROUP, Code.JOINING));
+    }
+
+    private static List<String> membersIn(Problem problem) {
+        return List.of(problem.facts().getOrDefault("members", "").split(", ?", -1));
+    }
+
+    private void restart(String reason, Machine machine) throws IOException, InterruptedException {
+        diary.accept(reason + machine.describe());
+        cluster.restart(List.of(machine));
+    }
+
+    private void requireNobodyEvicted(List<NodeStatus.Member> members) {
+        for (Machine machine : cluster.installed()) {
+            if (promise.keepsLog()
+                    && machine.duty() == Duty.MEMBER
+                    && !promise.isDamaged(machine.number)
+                    && members.stream().noneMatch(member -> member.id().value().equals(machine.id()))) {
+                throw new Violation("The group has lost the undamaged member " + machine + ", which nobody removed");
             }
-            boolean canJoin = machine.node().refused().isPresent() || says(machine, "removed");
-            boolean isWanted = isUsable && canJoin && members.size() < size;
-            diary.accept((isWanted ? "let join " : "stop ") + machine.describe());
+        }
+    }
+
+    /** Stops all nodes that need an empty Raft directory before it starts one, which could join the wrong side. */
+    private boolean hasOnlyUsableLogs(Machine leader) throws IOException, InterruptedException {
+        Map<Machine, String> unusable = new LinkedHashMap<>();
+        for (Machine machine : cluster.installed()) {
+            whyUnusable(machine, leader).ifPresent(reason -> unusable.put(machine, reason));
+        }
+        List<String> members = Machines.members(leader);
+        for (Map.Entry<Machine, String> each : unusable.entrySet()) {
+            Machine machine = each.getKey();
+            obstacle = machine + " needs an empty Raft directory: " + each.getValue();
+            if (promise.keepsLog() && !promise.isDamaged(machine.number)) {
+                throw new Violation("The undamaged " + obstacle);
+            }
+            diary.accept(obstacle);
+            boolean mayKeepId = machine.isRunning()
+                    && !machine.reports(Code.LOG_LOST, Code.LOG_DAMAGED, Code.ROLE_DIFFERS)
+                    && !members.contains(machine.id());
             machine.stop();
-            if (isWanted) {
-                invite(machine);
+            if (machine.duty() != Duty.RETIRED && (machine.entry() == Entry.JOINING || mayKeepId)) {
+                machine.discardLog();
+            } else {
+                // The next steps remove its id, and install a machine with a new name.
+                machine.uninstall(true);
             }
         }
-    }
-
-    private boolean hasNobodyWaiting(List<String> members) throws IOException, InterruptedException {
-        for (Machine machine : cluster.running()) {
-            if (!members.contains(machine.id())) {
-                if (says(machine, "filter")) {
-                    liftFilters();
-                }
-                return not(machine + " does not join");
+        for (Machine machine : unusable.keySet()) {
+            if (!machine.isSpare()) {
+                cluster.start(machine);
             }
         }
-        return true;
+        return unusable.isEmpty();
     }
 
-    private void invite(Machine machine) throws IOException {
-        invited.add(machine.id());
-        machine.enterBy(Entry.JOINING);
-        cluster.start(machine);
-    }
-
-    private boolean hasOnlyLivingMembers(List<String> members, Machine leader)
-            throws IOException, InterruptedException {
-        for (String id : members) {
-            Optional<Machine> machine = cluster.withId(id);
-            if (machine.isPresent() && machine.get().startFailure().isEmpty()) {
-                cluster.start(machine.get());
-            }
-            Optional<String> reason = machine.isEmpty() ? Optional.of("it is gone") : unusable(machine.get(), leader);
-            if (reason.isPresent()) {
-                if (promise.keepsLog()
-                        && machine.filter(it -> !promise.isDamaged(it.number)).isPresent()) {
-                    throw new Violation("The undamaged member " + id + " must be replaced: " + reason.get());
-                }
-                diary.accept("remove " + id + ": " + reason.get());
-                remove(id, leader);
-                return false;
-            }
-        }
-        return true;
-    }
-
-    /** Returns why a node needs an empty Raft directory and a new id. */
-    private static Optional<String> unusable(Machine machine, Machine leader) {
+    private Optional<String> whyUnusable(Machine machine, Machine leader) {
         if (!machine.isRunning()) {
             return machine.startFailure();
+        }
+        if (hasOtherHistory(machine)) {
+            // The advice of never_added covers a listed node that has a group of its own.
+            return cluster.running().stream()
+                    .flatMap(asked -> asked.problems(Code.SPLIT_BRAIN, Code.NEVER_ADDED).stream())
+                    .map(Problem::sentence)
+                    .findFirst();
         }
         return machine.node()
                 .refused()
                 .filter(refusal -> !refusal.canJoin())
                 .map(Refusal::sentence)
-                .or(() -> machine.equals(leader) ? Optional.empty() : conflict(leader, machine))
-                .or(() -> machine.equals(leader) ? Optional.empty() : conflict(machine, leader));
+                .or(() -> divergence(leader, machine))
+                .or(() -> divergence(machine, leader));
     }
 
-    private static Optional<String> conflict(Machine asked, Machine named) {
-        return asked.status().problems().stream()
-                .filter(problem -> problem.contains(named.id())
-                        && (problem.contains("have diverged") || problem.contains("to another history of this group")))
+    private static Optional<String> divergence(Machine asked, Machine named) {
+        return asked.problems(Code.LOGS_DIVERGED).stream()
+                .filter(problem -> membersIn(problem).contains(named.id()))
+                .map(Problem::sentence)
                 .findAny();
     }
 
-    private void remove(String id, Machine leader) throws IOException, InterruptedException {
+    private void deleteUnavailableFiles(Machine leader) {
+        for (Machine machine : cluster.running()) {
+            for (FileVersion file : machine.node().group().unavailable(100)) {
+                if (promise.keepsFiles() && !file.path().equals(Replacements.ONLY_COPY)) {
+                    // The node may have asked before the faults ended, so only the bound decides.
+                    machine.node().group().runCatchUp();
+                } else if (!hasOtherHistory(machine)) {
+                    promise.alarm();
+                    diary.accept("delete " + file + ", which no member has");
+                    boolean unused = succeeds(leader.node().files().deleteAsync(file.path()));
+                }
+            }
+        }
+    }
+
+    /** Removes one member that will not leave by itself. */
+    private void removeFormerMembers(List<NodeStatus.Member> members, Machine leader)
+            throws IOException, InterruptedException {
+        boolean mayLackFiles = !promise.keepsFiles() || leader.node().files().get(Replacements.ONLY_COPY) != null;
+        for (NodeStatus.Member member : members) {
+            String id = member.id().value();
+            Optional<Machine> owner =
+                    cluster.owner(id).filter(machine -> machine.duty() != Duty.RETIRED && machine.isRunning());
+            boolean mustBeRemoved = owner.map(machine -> machine.id().equals(id)
+                            ? machine.isListener() != member.isListener()
+                            : mayLackFiles && machine.says(Replacements.ADVICE_TO_FORCE))
+                    .orElse(true);
+            boolean isForced = cluster.withId(id).isEmpty() ? mayLackFiles : !promise.keepsFiles();
+            if (mustBeRemoved && remove(id, leader, isForced)) {
+                return;
+            }
+        }
+    }
+
+    private boolean remove(String id, Machine leader, boolean isForced) throws IOException, InterruptedException {
+        diary.accept("remove " + id + (isForced ? " by force" : ""));
         MemberChange change = leader.node().group().changeMembers();
         try {
-            (promise.keepsFiles() ? change : change.force()).remove(RaftPeerId.valueOf(id), COMMAND_TIMEOUT);
-            obstacle = id + " was just removed";
+            (isForced ? change.force() : change).remove(RaftPeerId.valueOf(id), COMMAND_TIMEOUT);
+            invited.remove(id);
+            return true;
         } catch (MemberChangeException e) {
-            failed(e);
-        }
-    }
-
-    private void failed(MemberChangeException failure) throws IOException, InterruptedException {
-        obstacle = failure.getMessage();
-        diary.accept(obstacle);
-        if (obstacle.contains("filter")) {
-            liftFilters();
-        }
-    }
-
-    private boolean hasNoLostFiles(Machine leader) {
-        for (Machine machine : cluster.running()) {
-            List<FileVersion> lost = machine.node().group().unavailable(100);
-            if (lost.isEmpty()) {
-                continue;
+            diary.accept(e.getMessage());
+            if (e.getMessage().contains("filter")) {
+                cluster.liftFilters();
             }
-            if (promise.keepsFiles()) {
-                // The node may have asked before the faults ended, so only the bound decides.
-                machine.node().group().runCatchUp();
-                return not(machine + " says that no member has " + lost);
-            }
-            promise.alarm();
-            diary.accept("delete " + lost + ", which no member has");
-            lost.forEach(file -> succeeds(leader.node().files().deleteAsync(file.path())));
-            return not("files were just deleted");
-        }
-        return true;
-    }
-
-    private boolean hasItsSize(List<String> members, Machine leader) throws IOException, InterruptedException {
-        if (members.size() > Machines.MAX_VOTERS) {
-            remove(members.get(0), leader);
             return false;
         }
-        if (members.size() >= size) {
-            return true;
+    }
+
+    private void stopRetiredMachines(List<NodeStatus.Member> members) {
+        for (Machine machine : cluster.running()) {
+            if (machine.duty() == Duty.RETIRED
+                    && members.stream().noneMatch(member -> member.id().value().equals(machine.id()))) {
+                diary.accept("stop " + machine.describe());
+                machine.stop();
+            }
         }
-        Machine spare = cluster.spares().stream()
-                .findFirst()
-                .or(() -> cluster.installed().stream()
-                        .filter(machine -> !members.contains(machine.id()))
-                        .findFirst())
-                .orElseThrow();
-        spare.uninstall(true);
-        spare.install(Entry.JOINING, false);
-        diary.accept("let " + spare + " join");
-        invite(spare);
-        return not(spare + " does not join");
+    }
+
+    private void installMissingVoters() throws IOException {
+        List<Machine> added = cluster.spares().stream()
+                .limit(Math.max(0, size - chosen(false).size()))
+                .toList();
+        added.forEach(spare -> spare.install(Entry.JOINING, false));
+        for (Machine machine : added) {
+            diary.accept("install " + machine);
+            cluster.start(machine);
+        }
     }
 
     /**
      * A put of a hot file needs a majority that wants it. So does a new member, and the next round relies on so many
      * copies.
      */
-    private boolean hasEnoughUnfilteredMembers() throws IOException, InterruptedException {
-        List<Machine> members = cluster.running();
-        if (2 * members.stream().filter(Machine::isFiltered).count() < members.size()) {
+    private boolean hasEnoughUnfilteredVoters() throws IOException, InterruptedException {
+        List<Machine> voters = chosen(false);
+        if (2 * voters.stream().filter(Machine::isFiltered).count() < voters.size()) {
             return true;
         }
-        liftFilters();
+        cluster.liftFilters();
         return not("filters were just lifted");
     }
 
-    private void liftFilters() throws IOException, InterruptedException {
-        for (Machine machine : cluster.running()) {
-            if (machine.isFiltered()) {
-                diary.accept("lift the filter of " + machine);
-                machine.liftFilter();
-                cluster.restart(machine);
-            }
+    private boolean hasExactlyItsMembers(Machine leader) {
+        if (!cluster.running().equals(cluster.listed()) || !leader.isRunning()) {
+            return not(cluster.running() + " run instead of " + cluster.listed());
         }
+        Set<String> found = leader.status().members().stream()
+                .map(member -> withRole(member.id().value(), member.isListener()))
+                .collect(Collectors.toCollection(TreeSet::new));
+        Set<String> expected = cluster.listed().stream()
+                .map(machine -> withRole(machine.id(), machine.isListener()))
+                .collect(Collectors.toCollection(TreeSet::new));
+        return found.equals(expected) || not("the members are " + found + " instead of " + expected);
     }
 
-    private boolean hasNoProblems() throws InterruptedException, IOException {
+    private static String withRole(String id, boolean isListener) {
+        return isListener ? id + " (listener)" : id;
+    }
+
+    private boolean hasAcceptedTheManifest() {
         for (Machine machine : cluster.running()) {
-            if (machine.status().problemDetails().stream()
-                    .anyMatch(problem ->
-                            problem.code() == Code.HISTORY_MISMATCH || problem.code() == Code.ROOT_REPLACED)) {
+            if (machine.reports(Code.HISTORY_MISMATCH, Code.ROOT_REPLACED)) {
                 diary.accept("accept the manifest on " + machine.describe());
-                boolean unused = succeeds(machine.node().group().acceptManifestAsync());
+                if (!succeeds(machine.node().group().acceptManifestAsync())) {
+                    return not(machine + " does not accept the manifest");
+                }
             }
-            // A list with nodes that never joined does no harm, and the next start corrects it.
-            Optional<String> problem = machine.status().problems().stream()
-                    .filter(sentence -> !sentence.startsWith("The settings list"))
-                    .findAny();
-            if (problem.isPresent()) {
-                return not(machine + " says: " + problem.get());
+        }
+        return true;
+    }
+
+    private boolean passesTheCheck() {
+        for (Machine machine : cluster.running()) {
+            Fr.Said status = machine.fr("status", "--check");
+            if (status.code() != 0) {
+                return not("fr status --check fails on " + machine + ":\n" + status.out() + status.err());
             }
         }
         return true;
@@ -343,12 +460,12 @@ final class Repair {
     /** Each member has the bytes of the files that it wants, and no file that the manifest lacks. */
     private boolean hasAllFiles() throws IOException {
         for (Machine machine : cluster.running()) {
-            if (!succeeds(machine.node().files().awaitCurrent())) {
+            if (!machine.process().isCurrent()) {
                 return not(machine + " does not follow the log");
             }
             try {
                 Map<FilePath, Sha256> found = Views.digests(machine.storageRoot());
-                Predicate<FileEntry> wanted = machine.wanted().or(file -> found.containsKey(file.path()));
+                Predicate<FileEntry> wanted = machine.wanted(machine::id).or(file -> found.containsKey(file.path()));
                 Map<FilePath, Sha256> expected = ManifestCheck.digests(machine.manifest(), wanted);
                 if (!found.equals(expected)) {
                     deleteForeignFiles(machine);

@@ -22,15 +22,33 @@ record Step(Action action, Who who, long seed) {
         LOSE_DISK,
         /** Loses the complete disk, whatever it costs. */
         LOSE_DISK_RECKLESSLY,
-        /** Starts a spare machine, and runs {@code member add}. */
+        /** Loses the machine, but only if the guarantees survive. Its replacement gets another address. */
+        LOSE_MACHINE,
+        /** Loses the disk that has the only copy of a file. The replacement may get another address. */
+        LOSE_ONLY_COPY,
+        /** Starts the machine with a copy of another member's directory, and then follows the advice. */
+        COPY_DIRECTORY,
+        /** Replaces the machine at another address. The old one returns while its replacement is down. */
+        REPLACE_AND_REVIVE,
+        /** Gives these machines new addresses, and restarts all nodes with the new list. */
+        CHANGE_ADDRESSES,
+        /** Starts a spare machine that lists only itself, and runs {@code member add}. */
         ADD,
         /** Starts a spare machine that asks to join, or that wrongly lists itself as a first member. */
         START_SPARE,
+        /** Restarts the machine with a list that has a spare, which is not started, and may never come. */
+        LIST_SPARE,
+        /** Starts a listener, which joins or is added, unless there is one. */
+        ADD_LISTENER,
+        /** Removes the member, and lets it join with the other role. */
+        CHANGE_ROLE,
+        /** Runs {@code member remove} with the name of a machine that has another id. */
+        REMOVE_BY_NAME,
         REMOVE,
         REMOVE_BY_FORCE,
         /** The leader removes itself with Ratis's {@code setConfiguration}, as an application may. */
         RECONFIGURE,
-        /** Removes the member, and adds its machine under a new id. */
+        /** Removes the member, and adds its machine under a new name. */
         REPLACE,
         RECOVER,
         BACK_UP,
@@ -74,7 +92,7 @@ record Step(Action action, Who who, long seed) {
         LOSE_LOG
     }
 
-    /** The cast is the members in a random order, with the leader last. */
+    /** The cast is the voters in a random order, with the leader last. */
     enum Who {
         NOBODY,
         /** The leader of this moment. */
@@ -83,6 +101,8 @@ record Step(Action action, Who who, long seed) {
         ANY,
         /** A random member without a filter. */
         UNFILTERED,
+        /** The machine whose settings make it a listener. */
+        LISTENER,
         ALL,
         FIRST,
         ALL_BUT_FIRST,

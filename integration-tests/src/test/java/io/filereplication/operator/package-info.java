@@ -6,6 +6,9 @@
  * end, and a repair does what the status says. Finally {@code ManifestCheck} and {@code LinearizabilityCheck} examine
  * the {@code Ledger}. {@code Promise} decides which checks apply.
  *
+ * <p>With an odd seed, {@code Machines} first gives the cluster a past. {@code Replacements} has the steps that demand
+ * an outcome at once.
+ *
  * <p>The last rounds of a seed have one fault of {@code Stalls} each, such as a disk that hangs.
  *
  * <p>The clients, the ledger and the checks are the same for both shapes of a {@code Cluster}:
