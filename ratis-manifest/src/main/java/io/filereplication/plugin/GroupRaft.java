@@ -9,6 +9,7 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.manifest.StoppedBefore;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Joining;
@@ -100,7 +101,7 @@ final class GroupRaft {
         Scheduler connections = context.newScheduler("connections", CONNECTION_WORKERS);
         Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(new GroupClient(
                 self, settings.group(), peers, node.memberConnections, node.polls, connections::executeSoon));
-        LogWitness witness = context.own(openWitness(context, store));
+        LogWitness witness = context.own(openWitness(context, store, enrollment != null));
         participation = context.own(new Participation(
                 self,
                 new Participation.Host(
@@ -156,12 +157,21 @@ final class GroupRaft {
         return timeout == null ? node.settings.writer() : node.settings.writer().withTimeout(timeout);
     }
 
-    private static LogWitness openWitness(GroupContext context, LocalFiles store) throws StorageException {
+    /**
+     * A node with an empty log never votes in its former history again, and the term of that history could be higher
+     * than that of the leader which adds the node. So only an application's server restores the term of an empty log.
+     */
+    private static LogWitness openWitness(GroupContext context, LocalFiles store, boolean isNode)
+            throws StorageException {
         GroupSettings settings = context.settings();
         LogWitness witness = new LogWitness(context.self(), settings.storageRoot(), store.journaled(), context.log());
         for (Path directory : RaftDirectories.of(context.node().properties, settings.group())) {
             try {
-                witness.restoreTerm(directory.resolve("current"));
+                if (!isNode
+                        || !RaftDirectory.examine(directory, context.node().properties)
+                                .isEmpty()) {
+                    witness.restoreTerm(directory.resolve("current"));
+                }
             } catch (IOException e) {
                 throw unusable(directory.resolve("current"), e);
             }

@@ -9,6 +9,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
 import io.filereplication.Problem;
 import io.filereplication.cli.Said;
+import io.filereplication.config.NodeSettings;
 import io.filereplication.membership.JoinHandler;
 import io.filereplication.status.NodeStatus;
 import java.io.IOException;
@@ -154,6 +155,31 @@ class ReplacedMachineTest {
         awaitVoters();
     }
 
+    /** The runbook's way out of a split brain. */
+    @Test
+    void aMachineThatKeepsTheFilesOfAHistoryWithAHigherTermJoins() throws Exception {
+        EmbeddedMember n3 = list.remove("n3");
+        startAll();
+        Map<String, String> alone = Map.of("node.machine", "n3", "node.peers", entry(n3));
+        Path raft = n3.data().resolve("raft");
+        for (int i = 0; i < 2; i++) {
+            try (FileReplicationNode node =
+                    FileReplicationNode.newBuilder().configure(n3.data(), alone).build()) {
+                node.start();
+                node.files().put(SINGLE, Files.writeString(directory.resolve("source"), "version " + i), NONE);
+            }
+            Files.writeString(
+                    raft.resolve(NodeSettings.groupId("files").getUuid() + "/current/raft-meta"),
+                    "term=1000\nvotedFor=n3\n");
+        }
+        Files.move(raft, directory.resolve("abandoned"));
+        list.put("n3", n3);
+
+        start("n3");
+
+        awaitVoters();
+    }
+
     @Test
     void aJoiningNodeThatListsOnlyItselfSaysWhyItWaits() throws Exception {
         list.keySet().retainAll(List.of("n1"));
@@ -210,9 +236,11 @@ class ReplacedMachineTest {
     }
 
     private String peers() {
-        return list.values().stream()
-                .map(each -> each.peer().getId() + "=" + each.peer().getAddress() + ":" + each.dataPort())
-                .collect(joining(","));
+        return list.values().stream().map(ReplacedMachineTest::entry).collect(joining(","));
+    }
+
+    private static String entry(EmbeddedMember machine) {
+        return machine.peer().getId() + "=" + machine.peer().getAddress() + ":" + machine.dataPort();
     }
 
     private void startAll() throws Exception {
