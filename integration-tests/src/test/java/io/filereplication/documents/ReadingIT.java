@@ -124,6 +124,10 @@ class ReadingIT {
                             sql.replace(VIEWS + "/monday", current.toRealPath().toString())))
                     .isEqualTo("north 5, south 2");
             assertThat(home.resolve("views/monday/sales")).isDirectoryContaining("glob:**/1.parquet");
+
+            commands.on("n1", "rm", "sales/merged.parquet").succeeds();
+            commands.await("the view has no file", () -> Files.notExists(current.resolve("sales/merged.parquet")));
+            assertThat(current.resolve("sales")).isEmptyDirectory();
         }
     }
 

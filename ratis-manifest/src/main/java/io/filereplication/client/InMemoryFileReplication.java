@@ -33,6 +33,7 @@ import io.filereplication.store.MoveDetector;
 import io.filereplication.store.PullStore.Switched;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Timeouts;
+import io.filereplication.view.PendingView;
 import io.filereplication.view.ViewFollowers;
 import io.filereplication.write.ChangeDraft;
 import io.filereplication.write.PutSource;
@@ -372,6 +373,10 @@ public class InMemoryFileReplication implements FileReplication {
         createDirectory(directory);
         try {
             var directories = new HashSet<String>();
+            for (String name : PendingView.directoriesOf(prefix)) {
+                Files.createDirectory(Trees.createParents(directory, name, directories));
+                directories.add(name);
+            }
             for (FileEntry file : listing.entries()) {
                 Path target = Trees.createParents(directory, file.path().value(), directories);
                 Content content = Objects.requireNonNull(contents.get(file.path()));

@@ -226,6 +226,7 @@ public final class IncrementalViews implements ViewFollowers.Source {
             close();
             throw new StorageException(StorageException.Kind.BUSY, pending.obstacle());
         }
+        pending.createPrefixDirectory(spare, tree.directories());
         trees.put(Files.move(spare, directory), tree);
     }
 

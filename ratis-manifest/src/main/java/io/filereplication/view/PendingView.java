@@ -1,9 +1,12 @@
 package io.filereplication.view;
 
 import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
 import io.filereplication.FileReplication.View;
+import io.filereplication.InvalidFilePathException;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Names;
 import io.filereplication.disk.Trees;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.PinnedFiles;
@@ -13,6 +16,7 @@ import io.filereplication.store.ViewStore;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.security.MessageDigest;
+import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
@@ -91,11 +95,49 @@ public final class PendingView implements AutoCloseable {
             }
             return null;
         }
-        if (directory != null && !link(now.view().files(), directory, new HashSet<>())) {
-            close();
-            return null;
+        if (directory != null) {
+            Set<String> created = new HashSet<>();
+            if (!link(now.view().files(), directory, created)) {
+                close();
+                return null;
+            }
+            createPrefixDirectory(directory, created);
         }
         return now.view();
+    }
+
+    /**
+     * Returns the directories that a view has even without files, the outermost first: {@code a} and {@code a/b} for
+     * the prefix {@code a/b/}. There are none unless the prefix is a valid path and a slash.
+     */
+    public static List<String> directoriesOf(String prefix) {
+        if (!prefix.endsWith("/")) {
+            return List.of();
+        }
+        try {
+            List<String> directories = new ArrayList<>();
+            for (FilePath path = FilePath.of(Names.directoryOf(prefix)); path != null; path = path.parent()) {
+                directories.add(0, path.value());
+            }
+            return directories;
+        } catch (InvalidFilePathException e) {
+            return List.of();
+        }
+    }
+
+    /** Adds the {@linkplain #directoriesOf directories} that a view lacks. If that fails, the view is deleted. */
+    void createPrefixDirectory(Path view, Set<String> created) throws StorageException {
+        try {
+            for (String name : directoriesOf(prefix)) {
+                if (created.add(name)) {
+                    // The store creates it as an empty view, because only the store recognizes a full disk.
+                    var unused = files.link(List.of(), view.resolve(name), new HashSet<>());
+                }
+            }
+        } catch (StorageException e) {
+            Trees.deleteUnfinishedView(view);
+            throw e;
+        }
     }
 
     /**

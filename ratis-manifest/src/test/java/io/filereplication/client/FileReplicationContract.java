@@ -361,6 +361,42 @@ abstract class FileReplicationContract {
     }
 
     @Test
+    void aViewWithoutFilesHasTheDirectoryOfItsPrefix() throws Exception {
+        Path view = outside.resolve("view");
+
+        assertThat(files().view("vacant/deep/", view)).isZero();
+
+        assertThat(view.resolve("vacant/deep")).isEmptyDirectory();
+    }
+
+    @Test
+    void aPrefixThatIsNoValidPathAndASlashGetsNoDirectory() throws Exception {
+        for (String prefix : List.of("vacant", "vacant/de", "/", "/vacant/", "vacant//", "../vacant/")) {
+            Path parent = Files.createTempDirectory(outside, "views");
+
+            assertThat(files().view(prefix, parent.resolve("view"))).isZero();
+
+            assertThat(list(parent)).as(prefix).containsExactly(parent.resolve("view"));
+            assertThat(parent.resolve("view")).as(prefix).isEmptyDirectory();
+        }
+    }
+
+    /** The rounds make a node reuse the directories of views with and without files. */
+    @Test
+    void aFollowedViewHasTheDirectoryOfItsPrefixBeforeTheFirstFileAndAfterTheLast() throws Exception {
+        try (FollowedViews views = files().follow("emptied/deep/", outside.resolve("views"))) {
+            for (int round = 0; round < 3; round++) {
+                try (Lease lease = views.acquireCurrent(LONG)) {
+                    assertThat(lease.directory().resolve("emptied/deep")).isEmptyDirectory();
+                }
+                FileEntry entry = put("emptied/deep/" + round + "/a", "text");
+                awaitView(views, entry.path().value(), "text");
+                files().delete(entry.path());
+            }
+        }
+    }
+
+    @Test
     void awaitingAFileEndsWithItsPutOrInTime() throws Exception {
         CompletableFuture<FileEntry> awaited = files().awaitLocal(FilePath.of("await/a"), Duration.ofSeconds(30));
         FileEntry entry = put("await/a", "text");
@@ -788,7 +824,7 @@ abstract class FileReplicationContract {
         assertThat(files().view("place/", outside.resolve("empty"), Duration.ZERO)
                         .files())
                 .isEmpty();
-        assertThat(outside.resolve("empty")).isEmptyDirectory();
+        assertThat(outside.resolve("empty/place")).isEmptyDirectory();
     }
 
     // Reading.

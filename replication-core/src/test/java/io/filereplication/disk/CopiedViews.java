@@ -6,6 +6,8 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
@@ -32,19 +34,23 @@ public final class CopiedViews {
         }
     }
 
-    /** Returns the files of any view. Fails if it has an empty subdirectory. */
+    /** Returns the files of any view. Fails if it has an empty directory besides the one of its prefix. */
     public static Map<String, byte[]> read(Path view) {
         Map<String, byte[]> files = new TreeMap<>();
+        List<Path> empty = new ArrayList<>();
         try {
             Trees.walk(view, file -> files.put(view.relativize(file).toString(), Files.readAllBytes(file)), each -> {
                 try (Stream<Path> inside = Files.list(each)) {
-                    if (!each.equals(view) && inside.findAny().isEmpty()) {
-                        throw new AssertionError("A view has the empty directory " + each);
+                    if (inside.findAny().isEmpty()) {
+                        empty.add(each);
                     }
                 }
             });
         } catch (IOException e) {
             throw new UncheckedIOException(e);
+        }
+        if (empty.size() > (files.isEmpty() ? 1 : 0)) {
+            throw new AssertionError("A view has the empty directories " + empty);
         }
         return files;
     }
