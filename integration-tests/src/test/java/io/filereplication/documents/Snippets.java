@@ -90,7 +90,7 @@ final class Snippets {
     private Snippets() {}
 
     /** Compiles {@code block} into {@code output}. Returns the errors with their lines in the document. */
-    static List<String> complaints(Documents.Block block, Path output) {
+    static synchronized List<String> complaints(Documents.Block block, Path output) {
         DiagnosticCollector<JavaFileObject> diagnostics = new DiagnosticCollector<>();
         boolean isFile = block.text().startsWith("import ");
         String before =
