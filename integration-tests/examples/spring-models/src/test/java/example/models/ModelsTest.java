@@ -4,7 +4,9 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
+import io.filereplication.FileChange;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
@@ -14,6 +16,8 @@ import io.filereplication.client.InMemoryFileReplication;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
 import java.util.NoSuchElementException;
 import java.util.Set;
 import org.junit.jupiter.api.BeforeEach;
@@ -80,6 +84,59 @@ class ModelsTest {
         assertThatThrownBy(() -> upload("v/2", "2\n-2")).hasMessageStartingWith("Name the version");
         assertThatThrownBy(() -> models.activate("v2")).isInstanceOf(NoSuchElementException.class);
         assertThat(score()).isEqualTo(1);
+    }
+
+    @Test
+    void loadsAVersionThatWasDeletedAndUploadedAgain() throws Exception {
+        upload("v1", "666\n-1");
+        assertThat(score()).isEqualTo(666);
+
+        deleteAndUploadOnAnotherNode("v1", "1\n-1");
+
+        assertThat(score()).isEqualTo(1);
+    }
+
+    @Test
+    void servesNoDeletedModelWhileAnotherOfItsNameIsArriving() throws Exception {
+        upload("v1", "666\n-1");
+        assertThat(score()).isEqualTo(666);
+
+        stillArriving.add("models/v1/weights");
+        deleteAndUploadOnAnotherNode("v1", "1\n-1");
+        models.reload();
+        assertThat(models.loaded()).isEmpty();
+
+        stillArriving.clear();
+        assertThat(score()).isEqualTo(1);
+    }
+
+    @Test
+    void keepsItsModelIfCurrentNamesNoVersion() throws Exception {
+        upload("v1", "1\n-1");
+        models.reload();
+
+        for (Attributes attributes : List.of(Attributes.NONE, Attributes.of(Map.of("version", "v/2")))) {
+            try (FileChange change = files.change()) {
+                change.write(FilePath.of("current"), attributes, out -> {}).commit();
+            }
+            assertThat(score()).isEqualTo(1);
+            start();
+            assertThat(score()).isEqualTo(1);
+        }
+    }
+
+    @Test
+    void servesAnUploadAsSoonAsItReturns() throws Exception {
+        upload("v1", "1\n-1");
+
+        assertThat(models.loaded()).map(Model::version).contains("v1");
+    }
+
+    private void deleteAndUploadOnAnotherNode(String version, String weights) throws Exception {
+        files.delete(FilePath.of("models/" + version + "/words"));
+        files.delete(FilePath.of("models/" + version + "/weights"));
+        new Models(files, directory.resolve("another-node"))
+                .upload(version, "good\nbad".getBytes(UTF_8), weights.getBytes(UTF_8));
     }
 
     private void upload(String version, String weights) throws Exception {
