@@ -26,8 +26,10 @@ import java.time.Instant;
 import java.time.LocalDateTime;
 import java.time.ZoneOffset;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -47,7 +49,10 @@ public final class StoreServerCheck {
     private final HttpClient client = HttpClient.newHttpClient();
     private final Path directory = Files.createTempDirectory(Path.of("target"), "cluster");
     private final Path home = directory.resolve("n1");
-    private int port;
+    private final String secret = UUID.randomUUID() + "-" + UUID.randomUUID();
+    private final Set<Integer> ports = new HashSet<>();
+    private final int port = freePort();
+    private String addresses = "";
 
     private StoreServerCheck() throws IOException {}
 
@@ -55,7 +60,8 @@ public final class StoreServerCheck {
         StoreServerCheck check = new StoreServerCheck();
         check.aMarkerWithoutADigestAcceptsItsLastNumber();
         check.anEndlessQueryIsCancelled();
-        Process node = check.start();
+        check.anEmptySettingsFileNamesAMissingKey();
+        Process node = check.start("n1", check.port);
         try {
             check.aUsedNumberAcceptsOnlyTheSameBatch();
             check.theRestoreOfTheReadmeLetsProducersRepeatTheirBatches();
@@ -63,6 +69,7 @@ public final class StoreServerCheck {
             check.rowsAreReadCorrectlyOrRejectedWithTheirLine();
             check.aQueryCreatesNoFiles();
             check.aFailureOfTheDiskIsNotBlamedOnTheBatch();
+            check.aRemovedNodeIsNotReady();
             check.slowClientsAndQueriesBlockNeitherProbesNorBatches();
         } finally {
             node.destroyForcibly().waitFor();
@@ -86,6 +93,16 @@ public final class StoreServerCheck {
             throw new AssertionError("The query was not cancelled");
         } catch (SQLTimeoutException expected) {
             // The server responds with 400.
+        }
+    }
+
+    private void anEmptySettingsFileNamesAMissingKey() throws IOException {
+        Files.createFile(directory.resolve("store.properties"));
+        try {
+            Settings.load(directory).buildNode().close();
+            throw new AssertionError("The empty file was accepted");
+        } catch (IllegalArgumentException e) {
+            expect("Add the key voters to store.properties", e.getMessage());
         }
     }
 
@@ -161,6 +178,17 @@ public final class StoreServerCheck {
         Files.move(away, home.resolve("scratch"));
     }
 
+    private void aRemovedNodeIsNotReady() throws Exception {
+        int replicaPort = freePort();
+        Process replica = start("replica", replicaPort);
+        try {
+            runShell("fr member remove replica --dir n1");
+            awaitReadiness(replica, replicaPort, "503 not ready");
+        } finally {
+            replica.destroyForcibly().waitFor();
+        }
+    }
+
     private void slowClientsAndQueriesBlockNeitherProbesNorBatches() throws IOException {
         String endless = "SELECT sleep_ms(100) FROM range(1000000)";
         List<Socket> clients = new ArrayList<>();
@@ -190,19 +218,16 @@ public final class StoreServerCheck {
         return new Database(directory.resolve("views").toAbsolutePath(), directory.toAbsolutePath());
     }
 
-    private Process start() throws Exception {
-        Path scratch = Files.createDirectories(home.resolve("scratch"));
-        Path secret = Files.writeString(home.resolve("secret"), UUID.randomUUID() + "-" + UUID.randomUUID());
-        Files.setPosixFilePermissions(secret, PosixFilePermissions.fromString("rw-------"));
-        try (ServerSocket http = freePort();
-                ServerSocket raft = freePort();
-                ServerSocket data = freePort()) {
-            port = http.getLocalPort();
-            Files.writeString(
-                    home.resolve("store.properties"),
-                    "id=n1\nvoters=n1\nhttp.port=%d\nn1.raft=127.0.0.1:%d\nn1.data=127.0.0.1:%d\n"
-                            .formatted(port, raft.getLocalPort(), data.getLocalPort()));
-        }
+    /** Starts the only voter n1, or a read replica. */
+    private Process start(String id, int httpPort) throws Exception {
+        Path nodeHome = directory.resolve(id);
+        Path scratch = Files.createDirectories(nodeHome.resolve("scratch"));
+        Path secretFile = Files.writeString(nodeHome.resolve("secret"), secret);
+        Files.setPosixFilePermissions(secretFile, PosixFilePermissions.fromString("rw-------"));
+        addresses += "%s.raft=127.0.0.1:%d\n%s.data=127.0.0.1:%d\n".formatted(id, freePort(), id, freePort());
+        Files.writeString(
+                nodeHome.resolve("store.properties"),
+                "id=%s\nvoters=n1\nhttp.port=%d\n%s".formatted(id, httpPort, addresses));
         ProcessBuilder builder = new ProcessBuilder(
                 JAVA,
                 "-XX:TieredStopAtLevel=1",
@@ -211,31 +236,40 @@ public final class StoreServerCheck {
                 "-cp",
                 System.getProperty("java.class.path"),
                 StoreServer.class.getName(),
-                home.toString());
+                nodeHome.toString());
         builder.environment().put("TZ", "Asia/Tokyo");
         Process node = builder.redirectErrorStream(true)
-                .redirectOutput(directory.resolve("n1.log").toFile())
+                .redirectOutput(directory.resolve(id + ".log").toFile())
                 .start();
-        Instant deadline = Instant.now().plus(Duration.ofMinutes(3));
-        while (!send("GET", "ready", new byte[0]).join().equals("200 ok")) {
-            if (node.waitFor(200, TimeUnit.MILLISECONDS) || Instant.now().isAfter(deadline)) {
-                node.destroyForcibly();
-                throw new AssertionError("The node has not started");
-            }
-        }
+        awaitReadiness(node, httpPort, "200 ok");
         return node;
     }
 
-    private static ServerSocket freePort() throws IOException {
-        return new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
+    private void awaitReadiness(Process node, int httpPort, String expected) throws InterruptedException {
+        Instant deadline = Instant.now().plus(Duration.ofMinutes(3));
+        while (!send(httpPort, "GET", "ready", new byte[0]).join().equals(expected)) {
+            if (node.waitFor(200, TimeUnit.MILLISECONDS) || Instant.now().isAfter(deadline)) {
+                node.destroyForcibly();
+                throw new AssertionError("The node's readiness has not become " + expected);
+            }
+        }
+    }
+
+    private int freePort() throws IOException {
+        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+            return ports.add(socket.getLocalPort()) ? socket.getLocalPort() : freePort();
+        }
     }
 
     /** Runs the commands of the README that match the pattern. */
     private void runReadme(String pattern) throws Exception {
-        String commands = Files.readAllLines(Path.of("README.md")).stream()
+        runShell(Files.readAllLines(Path.of("README.md")).stream()
                 .filter(line -> line.matches(" {4}(" + pattern + ")"))
                 .map(line -> line.replace(":8001/", ":" + port + "/"))
-                .collect(Collectors.joining("\n"));
+                .collect(Collectors.joining("\n")));
+    }
+
+    private void runShell(String commands) throws Exception {
         String fr = "fr() { \"$0\" -XX:TieredStopAtLevel=1 -Djava.io.tmpdir=. -jar \"$FR_JAR\" \"$@\"; }\n";
         Process shell = new ProcessBuilder("bash", "-ec", fr + commands, JAVA)
                 .directory(directory.toFile())
@@ -256,9 +290,13 @@ public final class StoreServerCheck {
         return send("POST", "sql", query.getBytes(UTF_8)).join();
     }
 
-    /** Returns the status and the body, or the failure. */
     private CompletableFuture<String> send(String method, String path, byte[] body) {
-        HttpRequest request = HttpRequest.newBuilder(URI.create("http://127.0.0.1:" + port + "/" + path))
+        return send(port, method, path, body);
+    }
+
+    /** Returns the status and the body, or the failure. */
+    private CompletableFuture<String> send(int httpPort, String method, String path, byte[] body) {
+        HttpRequest request = HttpRequest.newBuilder(URI.create("http://127.0.0.1:" + httpPort + "/" + path))
                 .method(method, BodyPublishers.ofByteArray(body))
                 .timeout(TIMEOUT)
                 .build();

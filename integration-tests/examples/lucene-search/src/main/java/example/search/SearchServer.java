@@ -5,10 +5,10 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import io.filereplication.ChangeRefusedException;
-import io.filereplication.FileReplication;
 import io.filereplication.StorageException;
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.plugin.FileReplicationServer;
+import io.filereplication.plugin.ReplicatedGroup;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.net.InetSocketAddress;
@@ -34,25 +34,28 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.NetUtils;
 
-/** One member of the service. {@code PUT /ID} indexes its body, and {@code GET /WORDS} lists the matching ids. */
+/**
+ * One member of the service. {@code PUT /ID} indexes its body, {@code GET /WORDS} lists the matching ids, and
+ * {@code GET /} is the readiness probe.
+ */
 public final class SearchServer {
-    private static final RaftGroupId GROUP = RaftGroupId.valueOf(UUID.nameUUIDFromBytes("search".getBytes(UTF_8)));
+    static final RaftGroupId GROUP = RaftGroupId.valueOf(UUID.nameUUIDFromBytes("search".getBytes(UTF_8)));
     private static final int MAX_HITS = 10_000;
     private static final int MAX_NAME_CHARS = 1_000;
     private static final int MAX_DOCUMENT_BYTES = 16 << 20;
     /** Splits a search into words in the same way as the indexer splits a document. */
     private static final QueryBuilder QUERIES = new QueryBuilder(new StandardAnalyzer());
 
-    private final FileReplication files;
+    private final ReplicatedGroup group;
     private final Path home;
     private final Searcher searcher;
     /** Null until this member gets a document, and after a failure. */
     private Indexer indexer;
 
-    private SearchServer(FileReplication files, Path home) throws IOException, StorageException {
-        this.files = files;
+    private SearchServer(ReplicatedGroup group, Path home) throws IOException, StorageException {
+        this.group = group;
         this.home = home;
-        this.searcher = new Searcher(files, home.resolve("views"));
+        this.searcher = new Searcher(group.files(), home.resolve("views"));
     }
 
     public static void main(String[] args) throws Exception {
@@ -92,7 +95,7 @@ public final class SearchServer {
         server.start();
         Runtime.getRuntime().addShutdownHook(new Thread(server::close));
 
-        http.createContext("/", new SearchServer(server.files(GROUP), home)::handle);
+        http.createContext("/", new SearchServer(server.group(GROUP), home)::handle);
         http.setExecutor(Executors.newCachedThreadPool()); // so that slow clients cannot occupy all threads
         http.start();
     }
@@ -100,6 +103,11 @@ public final class SearchServer {
     private void handle(HttpExchange request) throws IOException {
         String name = request.getRequestURI().getPath().substring(1);
         try {
+            if (name.isEmpty() && request.getRequestMethod().equals("GET")) {
+                boolean isReady = group.fullyCaughtUp(); // false without a quorum, and after this member's removal
+                respond(request, isReady ? 200 : 503, List.of(isReady ? "ready" : "not ready"));
+                return;
+            }
             if (name.isEmpty() || name.length() > MAX_NAME_CHARS) {
                 respond(request, 400, List.of("An id or a search must have 1 to " + MAX_NAME_CHARS + " characters"));
                 return;
@@ -134,7 +142,7 @@ public final class SearchServer {
     private synchronized void index(String id, String text) throws Exception {
         try {
             if (indexer == null) {
-                indexer = new Indexer(files, home.resolve("writer"));
+                indexer = new Indexer(group.files(), home.resolve("writer"));
             }
             indexer.put(id, text);
             indexer.commit();

@@ -8,7 +8,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.Objects;
 import java.util.Properties;
 import java.util.UUID;
 import org.apache.ratis.conf.RaftProperties;
@@ -61,7 +60,11 @@ record Settings(Path home, RaftProperties properties) {
     }
 
     String get(String key) {
-        return Objects.requireNonNull(properties.getTrimmed(key), "Add the key " + key + " to store.properties");
+        String value = properties.getTrimmed(key);
+        if (value == null) {
+            throw new IllegalArgumentException("Add the key " + key + " to store.properties");
+        }
+        return value;
     }
 
     Duration seconds(String key, Duration fallback) {
