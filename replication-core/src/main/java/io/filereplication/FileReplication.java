@@ -205,7 +205,8 @@ public interface FileReplication {
     /**
      * Creates a directory with the files of the manifest at one log index: those whose paths begin with {@code prefix},
      * except the files that this node's {@link ReplicationFilter} excludes. Later puts and deletes do not change the
-     * directory. The files are hard links under the same paths.
+     * directory. The files are hard links under the same paths. If the prefix is a valid path and a slash, that
+     * directory exists even without files.
      *
      * <p>The index is one that this node applies during the call; call {@link #awaitCurrent} first to see all committed
      * changes. Blocks until the files of that index are on this node. This node fetches them even if later changes
