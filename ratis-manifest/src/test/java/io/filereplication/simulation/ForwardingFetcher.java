@@ -26,6 +26,11 @@ class ForwardingFetcher implements Fetcher {
     }
 
     @Override
+    public boolean responds(NodeId peer, FileEntry entry) throws InterruptedException {
+        return fetcher.responds(peer, entry);
+    }
+
+    @Override
     public void close() {
         fetcher.close();
     }

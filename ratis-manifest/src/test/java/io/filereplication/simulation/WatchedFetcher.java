@@ -156,6 +156,11 @@ final class WatchedFetcher implements Fetcher {
     }
 
     @Override
+    public boolean responds(NodeId peer, FileEntry entry) throws InterruptedException {
+        return fetcher.responds(peer, entry);
+    }
+
+    @Override
     public void close() {
         fetcher.close();
     }

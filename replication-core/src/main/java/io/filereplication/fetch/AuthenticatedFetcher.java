@@ -211,6 +211,18 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     }
 
     @Override
+    public boolean responds(NodeId peer, FileEntry entry) throws InterruptedException {
+        CancellableWait waiting = new CancellableWait(scheduler, () -> closed).atMost(peer, config.silenceLimit());
+        try {
+            var unused = call(peer, session -> session.request(List.of(WantedRange.of(entry, 0, 0))), waiting);
+            return true;
+        } catch (FetchException e) {
+            LOG.debug("{}: {} does not respond: {}", name, peer, e.getMessage());
+            return false;
+        }
+    }
+
+    @Override
     public boolean sends(NodeId peer, FileEntry entry, long offset, long length, BooleanSupplier cancelled)
             throws InterruptedException {
         CancellableWait waiting = new CancellableWait(scheduler, () -> closed || cancelled.getAsBoolean());
@@ -345,23 +357,28 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     /** Sends one request, and returns the first message of its response. */
     private ResponseMessage call(NodeId peer, Function<ClientSession, ClientSession.Request> requestFactory)
             throws FetchException, InterruptedException {
-        CancellableWait waiting = new CancellableWait(scheduler, () -> closed);
+        return call(peer, requestFactory, new CancellableWait(scheduler, () -> closed));
+    }
+
+    private ResponseMessage call(
+            NodeId peer, Function<ClientSession, ClientSession.Request> requestFactory, CancellableWait waiting)
+            throws FetchException, InterruptedException {
         try {
             try {
-                return call(peer, requestFactory, waiting);
+                return callOnce(peer, requestFactory, waiting);
             } catch (WireException e) {
                 if (e.kind() != WireException.Kind.SESSION_REJECTED) {
                     throw e;
                 }
                 // The peer may have restarted, for example. The retry opens a new session.
-                return call(peer, requestFactory, waiting);
+                return callOnce(peer, requestFactory, waiting);
             }
         } catch (WireException e) {
             throw FetchFailures.broken(peer, e);
         }
     }
 
-    private ResponseMessage call(
+    private ResponseMessage callOnce(
             NodeId peer, Function<ClientSession, ClientSession.Request> requestFactory, CancellableWait waiting)
             throws FetchException, WireException, InterruptedException {
         ClientSession session = sessions.session(peer, waiting);

@@ -1,6 +1,7 @@
 package io.filereplication.fetch;
 
 import io.filereplication.FileEntry;
+import io.filereplication.Internal;
 import io.filereplication.NodeId;
 import java.util.List;
 
@@ -26,6 +27,15 @@ public interface Fetcher extends AutoCloseable {
      * to tell the peer is ignored.
      */
     default void reportMismatch(NodeId peer, FileEntry entry) throws InterruptedException {}
+
+    /**
+     * Returns true if {@code peer} responds to a request for {@code entry} that transfers no bytes, even with a
+     * rejection. Blocks for a few seconds at most.
+     */
+    @Internal
+    default boolean responds(NodeId peer, FileEntry entry) throws InterruptedException {
+        return false;
+    }
 
     /** Aborts all running fetches and closes the connections. Idempotent. */
     @Override

@@ -55,6 +55,7 @@ record Job(Purpose purpose, List<Item> items) {
      *
      * @param sentBadBytes peers that sent bad bytes of this version. They are tried last
      * @param withoutFile peers whose last response was that they do not have the file
+     * @param unreachable peers that the last attempt could not reach, if it has tried all peers
      * @param isUnavailable true if every other member is among {@code withoutFile}
      * @param fromPeer true if a peer sent some of the bytes
      * @param skipsPath true if the file at the path has other content or could not be read, so that the next try
@@ -64,13 +65,14 @@ record Job(Purpose purpose, List<Item> items) {
     record Findings(
             Set<NodeId> sentBadBytes,
             Set<NodeId> withoutFile,
+            Set<NodeId> unreachable,
             boolean isUnavailable,
             boolean fromPeer,
             boolean skipsPath) {
-        static final Findings NONE = new Findings(Set.of(), Set.of(), false, false, false);
+        static final Findings NONE = new Findings(Set.of(), Set.of(), Set.of(), false, false, false);
 
         Findings skippingPath(boolean skips) {
-            return new Findings(sentBadBytes, withoutFile, isUnavailable, fromPeer, skips);
+            return new Findings(sentBadBytes, withoutFile, unreachable, isUnavailable, fromPeer, skips);
         }
     }
 

@@ -33,7 +33,6 @@ final class MemberWatch {
 
     private Check next = Check.NONE;
     private Set<NodeId> known = Set.of();
-    private long changes;
 
     MemberWatch(PullParts parts, Runnable retryAll, BooleanSupplier arePullsWaiting) {
         this.parts = parts;
@@ -51,11 +50,6 @@ final class MemberWatch {
             parts.log().error(LOG, "cannot read the list of members", e);
             return Set.of();
         }
-    }
-
-    /** The number of times that the waiting pulls were retried. */
-    long changes() {
-        return changes;
     }
 
     void onChanged() {
@@ -88,7 +82,6 @@ final class MemberWatch {
     private void onRead(Set<NodeId> members, boolean hasChanged) {
         if (hasChanged || !members.equals(known)) {
             known = members;
-            changes++;
             parts.counters().forgetAllBut(members);
             retryAll.run();
         } else {

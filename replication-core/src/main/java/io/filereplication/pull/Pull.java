@@ -5,6 +5,8 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
+import java.util.Set;
+import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -34,11 +36,11 @@ final class Pull {
     }
 
     /**
-     * A worker is processing the file. {@code memberChanges} is the value of {@link MemberWatch#changes} when the
+     * A worker is processing the file. {@code retriesOfAll} is the number of calls of {@link Pulls#retryAll} before the
      * worker started.
      */
     record Running(
-            Job.Purpose purpose, Job.Item item, @Nullable Hold hold, long memberChanges) implements State {}
+            Job.Purpose purpose, Job.Item item, @Nullable Hold hold, long retriesOfAll) implements State {}
 
     /** A try has failed, and the timer will queue the pull again. */
     record AwaitsRetry(long dueNanos, Scheduler.Cancellable timer) implements State {}
@@ -114,6 +116,8 @@ final class Pull {
 
     Job.Findings findings = Job.Findings.NONE;
     Failures failures = Failures.NONE;
+    /** The peers whose response to a probe has ended a pause, and that have not failed a probe since. */
+    final Set<NodeId> retriedFor = new TreeSet<>();
 
     Pull(FileEntry entry, Occasion occasion, long nowNanos) {
         this.entry = entry;

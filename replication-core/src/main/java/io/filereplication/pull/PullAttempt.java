@@ -57,9 +57,10 @@ final class PullAttempt {
     /** The failure of each peer that was tried. */
     private final Map<NodeId, FetchException.Kind> peerFailures = new LinkedHashMap<>();
 
-    // The next three fields are passed on to the next attempt, as Job.Findings.
+    // The next four fields are passed on to the next attempt, as Job.Findings.
     private final Set<NodeId> sentBadBytes;
     private final Set<NodeId> withoutFile;
+    private final Set<NodeId> unreachable = new HashSet<>();
     private boolean fromPeer;
 
     private int peerIndex;
@@ -413,6 +414,11 @@ final class PullAttempt {
     // Step 3: decide the result of the attempt.
 
     private void endWithoutPeers() {
+        peerFailures.forEach((peer, kind) -> {
+            if (kind == FetchException.Kind.UNREACHABLE) {
+                unreachable.add(peer);
+            }
+        });
         String summary = peerFailures.entrySet().stream()
                 .map(failure -> failure.getKey() + ": " + failure.getValue().documentedName())
                 .collect(Collectors.joining(", "));
@@ -478,6 +484,7 @@ final class PullAttempt {
         Job.Findings findings = new Job.Findings(
                 Set.copyOf(sentBadBytes),
                 Set.copyOf(withoutFile),
+                Set.copyOf(unreachable),
                 isUnavailable,
                 fromPeer,
                 item.findings().skipsPath());

@@ -48,8 +48,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>A {@link PullWorker} fetches and keeps the files of a running pull, and tries one peer after another. Nobody
  * reports that a peer has died: its connection breaks, or it stays silent until a timeout. If all peers fail, the pull
- * is retried for as long as its version is needed, and continues its partial file. The {@link PublishWorker} renames
- * kept files to their paths.
+ * is retried for as long as its version is needed, and continues its partial file. The {@link PeerWatch} ends its pause
+ * when a peer is back. The {@link PublishWorker} renames kept files to their paths.
  *
  * <p>A <em>kept</em> file is verified and fsynced, but has no path yet. A <em>hold</em> is another member's request to
  * keep a file before its put is committed. Most small files arrive as a hold, so their registration goes straight to
@@ -96,6 +96,7 @@ final class Pulls {
     private final RemovalQueue removals;
     private final ScanSchedule scans;
     private final MemberWatch members;
+    private final PeerWatch peers;
     final Prefetches prefetches;
     private final PullWorker worker;
     private final PublishWorker publisher;
@@ -119,6 +120,7 @@ final class Pulls {
     private boolean isWorkerScheduled;
 
     private int jobsAtOnce;
+    private long retriesOfAll;
 
     private boolean isChangeRetryScheduled;
     private Life life = Life.REPLAYING;
@@ -148,6 +150,7 @@ final class Pulls {
         this.removals = removals;
         this.scans = scans;
         this.members = new MemberWatch(parts, this::retryAll, () -> !awaitingRetry.isEmpty());
+        this.peers = new PeerWatch(parts, awaitingRetry, pull -> endPause(pull, "a peer responds again"));
         this.prefetches = new Prefetches(parts, this::isStopped, this::pullsFromOrigin);
         this.worker = new PullWorker(
                 parts, prefetches, members::read, results -> owner.post(() -> results.forEach(this::onResult)));
@@ -458,7 +461,7 @@ final class Pulls {
                                 Job.Findings.NONE,
                                 hold.progress,
                                 hold.takeInline());
-                become(pull, new Running(purpose, item, hold, members.changes()), "a worker is free");
+                become(pull, new Running(purpose, item, hold, retriesOfAll), "a worker is free");
                 items.add(item);
             }
         }
@@ -542,14 +545,13 @@ final class Pulls {
             }
             case BUSY -> retrySoon(pull, reason);
             case NO_PEER -> {
-                if (running.memberChanges() == members.changes()) {
-                    retrySoon(pull, reason);
-                    members.pollSoon();
-                } else {
-                    enqueue(pull, Purpose.FETCH, queue.tail(), "the members have changed meanwhile");
-                }
+                retrySoon(pull, reason);
+                members.pollSoon();
             }
             case NO_ROOM -> retryForSpace(pull, reason);
+        }
+        if (pull.state instanceof AwaitsRetry && running.retriesOfAll() != retriesOfAll) {
+            endPause(pull, "the peers or the disk space may have changed during its attempt");
         }
     }
 
@@ -825,14 +827,22 @@ final class Pulls {
                 pull,
                 new AwaitsRetry(parts.nanoTime() + pause.toNanos(), timer),
                 String.valueOf(pull.failures.reason()));
+        peers.onWaiting(pull);
     }
 
-    /** Ends all pauses and resets the backoff, because the peers or the free space may have changed. */
+    /**
+     * Ends all pauses, because the peers or the free space may have changed. A running attempt may have missed the
+     * change, so it gets no pause either.
+     */
     void retryAll() {
-        for (Pull pull : List.copyOf(awaitingRetry)) {
-            pull.failures = pull.failures.withShortPauses(config.attempts());
-            enqueue(pull, Purpose.FETCH, queue.tail(), "the peers or the disk space may have changed");
-        }
+        retriesOfAll++;
+        List.copyOf(awaitingRetry).forEach(pull -> endPause(pull, "the peers or the disk space may have changed"));
+    }
+
+    /** Queues a pull that waits for a retry, and resets its backoff. */
+    private void endPause(Pull pull, String reason) {
+        pull.failures = pull.failures.withShortPauses(config.attempts());
+        enqueue(pull, Purpose.FETCH, queue.tail(), reason);
     }
 
     /** The pulls that wait for a retry because the disk had too little free space. */

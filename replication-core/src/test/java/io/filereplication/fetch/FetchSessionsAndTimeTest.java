@@ -199,6 +199,34 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
+    void aProbeTransfersNoBytesAndSucceedsAfterARestartOfThePeerOrWithoutTheFile() throws InterruptedException {
+        FileEntry entry = peer.hold("f", 5, SampleFiles.content(1, 3 * MIB));
+        assertThat(fetcher.responds(PEER, entry)).isTrue();
+        assertThat(peer.server().stats().bytes()).isZero();
+
+        network.disconnect(PEER);
+        assertThat(fetcher.responds(PEER, entry)).isFalse();
+
+        peer.restart();
+        connect();
+        assertThat(fetcher.responds(PEER, SampleFiles.entry("absent", 6, PEER, SampleFiles.content(2, 10))))
+                .isTrue();
+    }
+
+    @Test
+    void aProbeOfASilentPeerFailsWithinThreeSeconds() throws InterruptedException {
+        FileEntry entry = peer.hold("f", 5, SampleFiles.content(1, 10));
+        assertThat(fetcher.responds(PEER, entry)).isTrue();
+        network.onAnswer(packets -> List.of(new MemoryTransport.Sent(
+                packets.get(0).bytes(), Duration.ofSeconds(14).toNanos())));
+        long startNanos = scheduler.nanoTime();
+
+        assertThat(fetcher.responds(PEER, entry)).isFalse();
+        assertThat(scheduler.nanoTime() - startNanos)
+                .isLessThanOrEqualTo(Duration.ofMillis(3_100).toNanos());
+    }
+
+    @Test
     void aCancelledFetchEndsAtOnceEvenIfThePeerIsSilent() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 10);
         FileEntry entry = peer.hold("f", 5, content);

@@ -26,6 +26,8 @@ import org.junit.jupiter.api.Test;
 class PullerLivenessTest {
     private static final byte[] CONTENT = content("some content");
     private static final int SMALL_DISK = 8 << 20;
+    private static final ScriptedFetcher.Reply UNREACHABLE =
+            ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "reset"));
 
     private OneNode node = new OneNode();
 
@@ -364,6 +366,87 @@ class PullerLivenessTest {
         FileEntry entry = node.manifest.register(PATH, CONTENT, A);
         node.run();
         node.assertHere(entry);
+    }
+
+    @Test
+    void anAttemptThatFailsAfterAChangeOfTheMembersIsRepeatedAtOnce() {
+        node.fetcher.has(B, CONTENT);
+        node.candidates.remove(B);
+        node.started();
+        node.fetcher.hook = () -> {
+            if (!node.candidates.contains(B)) {
+                node.candidates.add(B);
+                node.puller.topologyChanged();
+                node.run();
+            }
+        };
+        FileEntry entry = node.manifest.register(PATH, CONTENT, A);
+        node.run();
+        node.assertHere(entry);
+    }
+
+    @Test
+    void anAttemptThatFailsAfterARequestToCatchUpIsRepeatedAtOnce() {
+        node.fetcher.has(A, CONTENT);
+        node.fetcher.once(A, item -> {
+            node.puller.runCatchUp();
+            node.run();
+            return UNREACHABLE.to(item);
+        });
+        node.started();
+        FileEntry entry = node.manifest.register(PATH, CONTENT, A);
+        node.run();
+        node.assertHere(entry);
+    }
+
+    /** The second outage begins during the retry that the end of the first one has caused. */
+    @Test
+    void aWaitingPullIsRetriedAsSoonAsItsPeerRespondsAgain() {
+        node.fetcher.has(A, CONTENT);
+        node.fetcher.down.add(A);
+        node.started();
+        FileEntry entry = node.manifest.register(PATH, CONTENT, A);
+        node.advance(Duration.ofMinutes(5));
+
+        node.fetcher.down.remove(A);
+        node.fetcher.hook = () -> node.fetcher.down.add(A);
+        node.advance(Duration.ofSeconds(5));
+        assertThat(node.fetcher.down).containsExactly(A);
+        node.assertNotHere(PATH);
+
+        node.fetcher.hook = () -> {};
+        node.fetcher.down.remove(A);
+        node.advance(Duration.ofSeconds(1));
+        node.assertHere(entry);
+    }
+
+    @Test
+    void aPeerThatRespondsToProbesButFailsEachFetchEndsOnlyOnePause() {
+        node.fetcher.always(A, UNREACHABLE);
+        node.started();
+        node.manifest.register(PATH, CONTENT, A);
+
+        node.advance(Duration.ofMinutes(10));
+
+        assertThat(node.fetcher.askedPeers()).filteredOn(A::equals).hasSizeBetween(4, 10);
+    }
+
+    @Test
+    void aPeerIsProbedOnceASecondForAllPullsAndOnlyWhileOneWaitsForIt() {
+        node.fetcher.down.add(A);
+        node.started();
+        node.manifest.register(PATH, CONTENT, A);
+        node.manifest.register(FilePath.of("other"), content("other"), A);
+        node.advance(Duration.ofMinutes(1));
+        assertThat(node.fetcher.probed).containsOnly(A).hasSizeBetween(55, 60);
+
+        node.fetcher.down.remove(A);
+        node.advance(Duration.ofSeconds(1));
+        node.fetcher.probed.clear();
+        node.advance(Duration.ofMinutes(1));
+
+        assertThat(node.count("unavailable")).isEqualTo(2);
+        assertThat(node.fetcher.probed).isEmpty();
     }
 
     @Test

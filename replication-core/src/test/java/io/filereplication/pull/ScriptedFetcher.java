@@ -40,6 +40,10 @@ final class ScriptedFetcher implements Fetcher {
     /** Paths whose files no peer has. */
     final Set<FilePath> withheld = new HashSet<>();
 
+    /** Peers that respond neither to fetches nor to probes. */
+    final Set<NodeId> down = new HashSet<>();
+
+    final List<NodeId> probed = new ArrayList<>();
     final List<Asked> asked = new ArrayList<>();
     final List<Integer> batchSizes = new ArrayList<>();
     final List<NodeId> reported = new ArrayList<>();
@@ -122,6 +126,9 @@ final class ScriptedFetcher implements Fetcher {
         if (item.cancelled().getAsBoolean()) {
             return new FetchOutcome.Failed(new FetchException(FetchException.Kind.CANCELLED, "cancelled"), 0);
         }
+        if (down.contains(peer)) {
+            return new FetchOutcome.Failed(new FetchException(FetchException.Kind.UNREACHABLE, peer + " is down"), 0);
+        }
         Reply reply = reply(peer);
         try {
             return reply != null ? reply.to(item) : send(peer, item);
@@ -150,6 +157,12 @@ final class ScriptedFetcher implements Fetcher {
     @Override
     public void reportMismatch(NodeId peer, FileEntry entry) {
         reported.add(peer);
+    }
+
+    @Override
+    public boolean responds(NodeId peer, FileEntry entry) {
+        probed.add(peer);
+        return !down.contains(peer);
     }
 
     @Override
