@@ -30,8 +30,8 @@ class GroupCampaignIT {
     Path directory;
 
     /**
-     * This seed reuses an id, moves the new group to the old log, and closes its first server, which later deletes
-     * alone.
+     * This seed reuses an id, moves the new group to the old log, and closes its first server on an interrupted thread.
+     * That server later deletes alone.
      */
     @Test
     @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
@@ -60,7 +60,7 @@ class GroupCampaignIT {
 
     private void run(long seed, int length) throws Exception {
         var habits = new MultiGroupServer.Habits(
-                !Boolean.getBoolean("groups.plain"), (seed & 1) != 0, (seed & 2) != 0, seed % 5 == 0);
+                !Boolean.getBoolean("groups.plain"), (seed & 1) != 0, (seed & 2) != 0, seed % 5 == 0, seed % 3 != 1);
         Program program =
                 new Program(Files.createDirectory(directory.toRealPath().resolve("seed-" + seed)), habits);
         try (GroupChecks rules = new GroupChecks(program)) {

@@ -48,8 +48,14 @@ final class MultiGroupServer {
      * @param followsChecklist true if the program applies the settings of our checklist for production
      * @param removesRemotely true if the program removes its groups through a {@link RaftClient}
      * @param transfersSnapshots true if the program switches Ratis's transfer off, so that we ship the manifests
+     * @param closesInterrupted true if the program closes its servers on an interrupted thread, as IoTDB does
      */
-    record Habits(boolean hasFiles, boolean followsChecklist, boolean removesRemotely, boolean transfersSnapshots) {}
+    record Habits(
+            boolean hasFiles,
+            boolean followsChecklist,
+            boolean removesRemotely,
+            boolean transfersSnapshots,
+            boolean closesInterrupted) {}
 
     MultiGroupServer(int number, Path parent, Habits habits) {
         this.habits = habits;
@@ -106,9 +112,21 @@ final class MultiGroupServer {
     }
 
     void stop() throws IOException {
-        if (raft != null) {
-            raft.close();
+        if (raft == null) {
+            return;
         }
+        // Ratis's own close would skip its waits.
+        boolean interrupts = habits.closesInterrupted() && habits.hasFiles();
+        if (interrupts) {
+            Thread.currentThread().interrupt();
+        }
+        boolean isInterrupted;
+        try {
+            raft.close();
+        } finally {
+            isInterrupted = Thread.interrupted();
+        }
+        assertThat(isInterrupted).as("Rule 1: close() keeps an interrupt").isEqualTo(interrupts);
     }
 
     RaftServer raft() {

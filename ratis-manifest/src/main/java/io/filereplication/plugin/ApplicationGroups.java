@@ -25,6 +25,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -246,41 +247,83 @@ final class ApplicationGroups implements StateMachine.Registry {
     }
 
     /**
-     * Waits until the files of the removed groups no longer need this server. See {@link FileReplicationServer#close}.
+     * Waits until the files of the removed groups no longer need this server. Ignores an interrupt, and keeps it. See
+     * {@link FileReplicationServer#close}.
      */
     void awaitDepartures() {
-        Duration timeout = table.shared.settings.closeTimeout();
-        Deadline deadline = new Deadline(table.scheduler, timeout);
-        Set<RaftGroupId> moving = new HashSet<>(removedOf(table.owner.ids()));
-        try {
-            for (boolean wasMoving = false; !moving.isEmpty() && !deadline.isOver(); wasMoving = true) {
-                Map<RaftGroupId, CompletableFuture<Boolean>> checks = new HashMap<>();
-                for (RaftGroupId id : moving) {
-                    checks.put(id, table.owner.isMovingAway(id, wasMoving));
-                }
-                for (Map.Entry<RaftGroupId, CompletableFuture<Boolean>> check : checks.entrySet()) {
-                    CompletableFuture<Boolean> isMoving = check.getValue().exceptionally(failure -> true);
-                    if (table.scheduler.await(isMoving, deadline.left()) && !isMoving.join()) {
-                        moving.remove(check.getKey());
-                    }
-                }
-                if (!moving.isEmpty()) {
-                    table.scheduler.sleep(Collections.min(List.of(INTERVAL, deadline.left())));
-                }
+        Deadline deadline = new Deadline(table.scheduler, table.shared.settings.closeTimeout());
+        Map<RaftGroupId, CompletableFuture<Boolean>> moving = firstChecks(removedOf(table.owner.ids()));
+        boolean wasInterrupted = false;
+        while (!moving.isEmpty() && !deadline.isOver()) {
+            try {
+                awaitMoves(moving, deadline);
+            } catch (InterruptedException e) {
+                wasInterrupted = true;
             }
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
         }
-        moving.retainAll(table.owner.ids());
+        moving.keySet().retainAll(table.owner.ids());
         if (!moving.isEmpty()) {
             log.error(
                     LOG,
                     "is closed although the files of the removed {} may still need it. Nothing was deleted. Start this"
                             + " server again with the same id and directories, and keep it running until awaitRemoved"
-                            + " returns. To wait longer, raise {}",
-                    moving,
-                    FileReplicationConfigKeys.CLOSE_TIMEOUT_KEY);
+                            + " returns. If your program cannot do that, see \"A retired server still has files\" in the"
+                            + " runbook. To wait longer, raise {} or {}",
+                    moving.keySet(),
+                    FileReplicationConfigKeys.CLOSE_TIMEOUT_KEY,
+                    FileReplicationConfigKeys.REMOVE_TIMEOUT_KEY);
         }
+        if (wasInterrupted) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /**
+     * Waits until the files of a group that was just removed no longer need this server. Keeps an interrupt, which ends
+     * the wait. See {@link FileReplicationServer#asRaftServer}.
+     */
+    void awaitDeparture(RaftGroupId id, BooleanSupplier isClosing) {
+        Deadline deadline = new Deadline(table.scheduler, table.shared.settings.removeTimeout());
+        Map<RaftGroupId, CompletableFuture<Boolean>> moving = firstChecks(deadline.isOver() ? Set.of() : Set.of(id));
+        try {
+            while (!moving.isEmpty() && !deadline.isOver() && !isClosing.getAsBoolean()) {
+                awaitMoves(moving, deadline);
+                moving.keySet().retainAll(removedOf(moving.keySet()));
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    private Map<RaftGroupId, CompletableFuture<Boolean>> firstChecks(Set<RaftGroupId> removed) {
+        Map<RaftGroupId, CompletableFuture<Boolean>> checks = new HashMap<>();
+        removed.forEach(id -> checks.put(id, isMovingAway(id, false)));
+        return checks;
+    }
+
+    /**
+     * Waits for one interval. Then drops the groups whose files do not need this server, and repeats the other checks
+     * that have ended.
+     *
+     * @param moving the latest check of each group
+     */
+    private void awaitMoves(Map<RaftGroupId, CompletableFuture<Boolean>> moving, Deadline deadline)
+            throws InterruptedException {
+        table.scheduler.sleep(Collections.min(List.of(INTERVAL, deadline.left())));
+        Map.copyOf(moving).forEach((id, check) -> {
+            if (!check.isDone()) {
+                return;
+            }
+            if (check.join()) {
+                moving.put(id, isMovingAway(id, true));
+            } else {
+                moving.remove(id);
+            }
+        });
+    }
+
+    private CompletableFuture<Boolean> isMovingAway(RaftGroupId id, boolean wasMoving) {
+        return table.owner.isMovingAway(id, wasMoving).exceptionally(failure -> true);
     }
 
     private FileGroupDirectories directoriesOf(RaftGroupId ofFiles) {

@@ -1,5 +1,7 @@
 package io.filereplication.plugin;
 
+import io.filereplication.membership.GroupMembers;
+import io.filereplication.setup.LocalServer;
 import java.io.IOException;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.InvocationTargetException;
@@ -7,10 +9,12 @@ import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.protocol.GroupListReply;
 import org.apache.ratis.protocol.GroupListRequest;
 import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
@@ -48,15 +52,26 @@ final class ApplicationServer implements InvocationHandler {
             case "getGroups" -> groups();
             case "getGroupList" -> list((GroupListRequest) arguments[0]);
             case "getGroupListAsync" -> CompletableFuture.completedFuture(list((GroupListRequest) arguments[0]));
-            case "groupManagement", "groupManagementAsync" -> {
-                if (arguments[0] instanceof GroupManagementRequest request && request.getRemove() != null) {
-                    owned.plugin.groups().beforeRemoval(request.getRemove().getGroupId());
-                }
-                yield forward(method, arguments);
-            }
+            case "groupManagement", "groupManagementAsync" ->
+                arguments[0] instanceof GroupManagementRequest request && request.getRemove() != null
+                        ? remove(request.getRemove().getGroupId(), method, arguments)
+                        : forward(method, arguments);
             case "equals" -> proxy == arguments[0];
             default -> forward(method, arguments);
         };
+    }
+
+    /** The asynchronous method returns a future, and so does not wait for the files. */
+    private @Nullable Object remove(RaftGroupId id, Method method, Object[] arguments) throws Throwable {
+        owned.plugin.groups().beforeRemoval(id);
+        RaftServer.Division division = LocalServer.division(owned.server, id);
+        Object result = forward(method, arguments);
+        boolean hasMovedAway =
+                division != null && GroupMembers.of(division.getRaftConf()).find(owned.server.getId()) == null;
+        if (hasMovedAway && result instanceof RaftClientReply reply && reply.isSuccess()) {
+            Objects.requireNonNull(owned.application).awaitDeparture(id, owned::isClosing);
+        }
+        return result;
     }
 
     private List<RaftGroup> groups() throws IOException {

@@ -121,6 +121,22 @@ public interface FileReplicationConfigKeys {
     }
 
     /**
+     * The longest time that the blocking {@code groupManagement} of {@code asRaftServer()} waits for the files of a
+     * group that it has removed after a move. From 0s to 1day.
+     */
+    String REMOVE_TIMEOUT_KEY = PREFIX + ".remove.timeout";
+
+    TimeDuration REMOVE_TIMEOUT_DEFAULT = TimeDuration.valueOf(0, TimeUnit.SECONDS);
+
+    static TimeDuration removeTimeout(RaftProperties properties, Consumer<String> log) {
+        return EffectiveValue.time(properties, REMOVE_TIMEOUT_KEY, REMOVE_TIMEOUT_DEFAULT, "0s", "1day", log);
+    }
+
+    static void setRemoveTimeout(RaftProperties properties, TimeDuration value) {
+        setTimeDuration(properties::setTimeDuration, REMOVE_TIMEOUT_KEY, value);
+    }
+
+    /**
      * Parses a size as Ratis does, and also as {@code fr} prints it: {@code 50GiB}, {@code 1.5 MiB}. All units are
      * powers of 1,024. Any other text is an {@link IllegalArgumentException}. That includes {@code 1.500MB}, because
      * its point could separate thousands.
@@ -201,7 +217,7 @@ public interface FileReplicationConfigKeys {
 
         /**
          * The number of attempts after which a pull counts as failed. The pull is then retried with pauses of 30 s to
-         * 10 min. From 1 to 1000.
+         * 10 min, or as soon as an unreachable peer responds again. From 1 to 1000.
          */
         String ATTEMPTS_KEY = PREFIX + ".attempts";
 

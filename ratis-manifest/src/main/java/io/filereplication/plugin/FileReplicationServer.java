@@ -132,6 +132,11 @@ public final class FileReplicationServer implements AutoCloseable {
      * this object. {@code getGroupIds}, {@code getGroups} and {@code getGroupList} show only the groups that have a
      * state machine of the application. All other calls go to {@link #server()}. Always returns the same object.
      *
+     * <p>If you set {@link FileReplicationConfigKeys#REMOVE_TIMEOUT_KEY}, the blocking {@code groupManagement} waits
+     * after it has removed a group that no longer listed this server, for as long as the files are moving away. The
+     * wait holds no lock of the server, and does not change Ratis's reply. It also ends after the timeout, at an
+     * interrupt, at {@link #close()}, and when the group is added again.
+     *
      * <p>Ratis itself passes {@link #server()} to state machines, and lists the file groups to remote clients.
      */
     public RaftServer asRaftServer() {
@@ -148,9 +153,10 @@ public final class FileReplicationServer implements AutoCloseable {
      * Idempotent.
      *
      * <p>If you have removed groups that have moved to other servers, this method first waits until their files have
-     * followed, for at most 20 s in all ({@link FileReplicationConfigKeys#CLOSE_TIMEOUT_KEY}). If they have not, it
-     * deletes nothing and logs an error. Those files then lack a quorum until this server is started again. Before you
-     * close a server with many files for ever, call {@link ReplicatedGroup#awaitRemoved}.
+     * followed, for at most 20 s in all ({@link FileReplicationConfigKeys#CLOSE_TIMEOUT_KEY}). An interrupt does not
+     * end that wait, and stays set. If the files have not followed, this method deletes nothing and logs an error.
+     * Those files then lack a quorum until this server is started again. Before you close a server with many files for
+     * ever, call {@link ReplicatedGroup#awaitRemoved}.
      *
      * <p>Like Ratis, this method then waits until the application's state machines have written their last snapshots
      * and are closed. It waits at most 30 s longer for the rest of the server. The wait for the state machines also

@@ -255,6 +255,10 @@ final class OwnedServer {
         }
     }
 
+    boolean isClosing() {
+        return isClosing.get();
+    }
+
     private synchronized CompletableFuture<Void> runningStart() {
         return start == null ? CompletableFuture.completedFuture(null) : start;
     }

@@ -43,7 +43,8 @@ record ReplicationSettings(
         int maxPuts,
         String site,
         TrashLimits trash,
-        Duration closeTimeout) {
+        Duration closeTimeout,
+        Duration removeTimeout) {
     /** Enough for a change of one file, and twice what Ratis adds to a log entry. */
     private static final int MIN_ENTRY_LIMIT = 64 * 1024;
 
@@ -78,7 +79,8 @@ record ReplicationSettings(
                 Put.limit(properties, log),
                 FileReplicationConfigKeys.site(properties, log),
                 new TrashLimits(duration(Trash.time(properties, log)), Trash.size(properties, log)),
-                duration(FileReplicationConfigKeys.closeTimeout(properties, log)));
+                duration(FileReplicationConfigKeys.closeTimeout(properties, log)),
+                duration(FileReplicationConfigKeys.removeTimeout(properties, log)));
     }
 
     private static PullOfGroup readPull(NodeId self, FetchConfig fetch, RaftProperties from, Consumer<String> log) {

@@ -46,6 +46,7 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.TimeDuration;
+import org.apache.ratis.util.function.CheckedRunnable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -59,6 +60,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Tag("slow")
 class DepartureTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
+    /** Longer than any wait of a test. */
+    private static final TimeDuration LONG = TimeDuration.valueOf(3, TimeUnit.MINUTES);
 
     @TempDir
     Path directory;
@@ -500,6 +503,96 @@ class DepartureTest {
         assertThat(from.home()).doesNotExist();
     }
 
+    /** IoTDB closes its server from a task of a pool that it has just shut down. */
+    @Test
+    void anInterruptedCloseWaitsForTheFilesAndKeepsTheInterrupt() throws Exception {
+        Host from = new Host(LONG).start();
+        Host to = moveWhileFilesAreHeldBack(from);
+        from.remove(id);
+
+        Call close = new Call(() -> {
+            Thread.currentThread().interrupt();
+            from.server.close();
+        });
+        close.awaitWaitForFiles();
+        close.thread.interrupt();
+        close.awaitWaitForFiles();
+        from.server.group(id).resumeServing();
+
+        assertThat(close.isInterruptedAtEnd).succeedsWithin(TIMEOUT).isEqualTo(true);
+        to.awaitFile(id, "a");
+        to.put(id, "b");
+    }
+
+    @Test
+    void aRemovalAfterAMoveWaitsForTheFilesAndBlocksNoOtherCall() throws Exception {
+        Host from = new Host(TimeDuration.ZERO, LONG).start();
+        Host to = moveWhileFilesAreHeldBack(from);
+
+        Call removal = new Call(() -> from.remove(id));
+        removal.awaitWaitForFiles();
+        RaftGroupId other = RaftGroupId.randomId();
+        from.add(other, from);
+        from.put(other, "a");
+        from.remove(other);
+        assertThat(removal.isInterruptedAtEnd).isNotDone();
+        from.server.group(id).resumeServing();
+
+        assertThat(removal.isInterruptedAtEnd).succeedsWithin(TIMEOUT).isEqualTo(false);
+        from.server.close();
+        to.awaitFile(id, "a");
+        to.put(id, "b");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"timeout", "interrupt", "close", "addition"})
+    void aRemovalStopsWaitingAndSucceedsAfter(String event) throws Exception {
+        Host from = new Host(LONG, event.equals("timeout") ? TimeDuration.ONE_SECOND : LONG).start();
+        moveWhileFilesAreHeldBack(from);
+        Call removal = new Call(() -> from.remove(id));
+
+        if (!event.equals("timeout")) {
+            removal.awaitWaitForFiles();
+        }
+        switch (event) {
+            case "interrupt" -> removal.thread.interrupt();
+            case "close" -> new Call(from.server::close).awaitWaitForFiles();
+            case "addition" -> from.add(id);
+            default -> {}
+        }
+
+        assertThat(removal.isInterruptedAtEnd).succeedsWithin(TIMEOUT).isEqualTo(event.equals("interrupt"));
+        from.server.group(id).resumeServing();
+    }
+
+    @Test
+    void anAsynchronousRemovalDoesNotWait() throws Exception {
+        Host from = new Host(TimeDuration.ZERO, LONG).start();
+        moveWhileFilesAreHeldBack(from);
+
+        Call removal = new Call(() -> assertThat(from.server.asRaftServer().groupManagementAsync(from.removalOf(id)))
+                .succeedsWithin(TIMEOUT));
+
+        assertThat(removal.isInterruptedAtEnd).succeedsWithin(TIMEOUT);
+    }
+
+    /** The server has missed its removal, so only the other members know that the files are moving away. */
+    @Test
+    void theRemovalOfAGroupThatStillListsTheServerDoesNotWait() throws Exception {
+        Host stale = new Host(TimeDuration.ZERO, LONG);
+        Host second = new Host();
+        Host third = new Host();
+        for (Host host : hosts) {
+            host.builder.followMembers(false);
+            host.start().add(id, stale, second, third);
+        }
+        stale.put(id, "a");
+        stale.division().close();
+        setVoters(List.of(second, third), second, third);
+
+        assertThat(new Call(() -> stale.remove(id)).isInterruptedAtEnd).succeedsWithin(TIMEOUT);
+    }
+
     @Test
     void aCloseThatGivesUpLogsTheGroupAndDeletesNothing() throws Exception {
         Host from = new Host();
@@ -663,12 +756,52 @@ class DepartureTest {
         from.remove(id);
     }
 
+    /** Returns the new server. The old one still has the group, and sends its file only after {@code resumeServing}. */
+    private Host moveWhileFilesAreHeldBack(Host from) throws Exception {
+        Host to = new Host().start();
+        from.add(id, from);
+        from.put(id, "a");
+        from.server.group(id).pauseServing();
+        to.add(id);
+        setVoters(List.of(from, to), from, to);
+        setVoters(List.of(from, to), to);
+        await().atMost(TIMEOUT)
+                .until(() -> from.division().getRaftConf().getCurrentPeers().size() == 1);
+        return to;
+    }
+
     private void setVoters(List<Host> possibleLeaders, Host... voters) {
         await().atMost(TIMEOUT).until(() -> possibleLeaders.stream().anyMatch(host -> host.setsVoters(voters)));
     }
 
     private static List<RaftPeer> peers(Host... members) {
         return Stream.of(members).map(host -> host.member.peer()).toList();
+    }
+
+    /** A call of the application on a thread of its own. */
+    private static final class Call {
+        final CompletableFuture<Boolean> isInterruptedAtEnd = new CompletableFuture<>();
+        final Thread thread;
+
+        Call(CheckedRunnable<IOException> body) {
+            thread = new Thread(() -> {
+                try {
+                    body.run();
+                    isInterruptedAtEnd.complete(Thread.interrupted());
+                } catch (IOException | RuntimeException | AssertionError e) {
+                    isInterruptedAtEnd.completeExceptionally(e);
+                }
+            });
+            thread.start();
+        }
+
+        void awaitWaitForFiles() {
+            await().atMost(TIMEOUT)
+                    .failFast("the call has returned", () -> !thread.isAlive())
+                    .until(() -> !thread.isInterrupted()
+                            && Stream.of(thread.getStackTrace())
+                                    .anyMatch(frame -> frame.getMethodName().equals("awaitMoves")));
+        }
     }
 
     private final class Host {
@@ -682,9 +815,14 @@ class DepartureTest {
         }
 
         Host(TimeDuration closeTimeout) throws IOException {
+            this(closeTimeout, FileReplicationConfigKeys.REMOVE_TIMEOUT_DEFAULT);
+        }
+
+        Host(TimeDuration closeTimeout, TimeDuration removeTimeout) throws IOException {
             member = EmbeddedMember.of("n" + (hosts.size() + 1), directory);
             RaftProperties properties = member.properties();
             FileReplicationConfigKeys.setCloseTimeout(properties, closeTimeout);
+            FileReplicationConfigKeys.setRemoveTimeout(properties, removeTimeout);
             builder = member.builder().setProperties(properties);
             hosts.add(this);
         }
@@ -722,8 +860,12 @@ class DepartureTest {
         }
 
         void remove(RaftGroupId group) throws IOException {
-            manage(GroupManagementRequest.newRemove(
-                    ClientId.randomId(), member.peer().getId(), 1, group, true, false));
+            manage(removalOf(group));
+        }
+
+        GroupManagementRequest removalOf(RaftGroupId group) {
+            return GroupManagementRequest.newRemove(
+                    ClientId.randomId(), member.peer().getId(), 1, group, true, false);
         }
 
         private void manage(GroupManagementRequest request) throws IOException {
