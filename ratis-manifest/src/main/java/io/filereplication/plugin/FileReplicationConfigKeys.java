@@ -121,8 +121,8 @@ public interface FileReplicationConfigKeys {
     }
 
     /**
-     * The longest time that the blocking {@code groupManagement} of {@code asRaftServer()} waits for the files of a
-     * group that it has removed after a move. From 0s to 1day.
+     * The longest time that the blocking groupManagement of asRaftServer() waits for the files of a group that it has
+     * removed after a move. From 0s to 1day.
      */
     String REMOVE_TIMEOUT_KEY = PREFIX + ".remove.timeout";
 
