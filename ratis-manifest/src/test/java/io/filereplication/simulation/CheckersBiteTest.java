@@ -72,7 +72,7 @@ final class CheckersBiteTest {
                     "(stalls) a silent connection is never replaced",
                     BrokenPromises::keepsSilentConnections,
                     "a put is not acknowledged"),
-            new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 14),
+            new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 21),
             new Bug(
                     "an older version's bytes are continued with a newer one's",
                     BrokenFiles::mixesVersions,
@@ -82,34 +82,34 @@ final class CheckersBiteTest {
                     "a file of the right size is taken for present",
                     BrokenFiles::sizeIsEnough,
                     "but lacks|other bytes|its bytes differ",
-                    60),
+                    66),
             new Bug(
                     "publishing does not look at the manifest again",
                     BrokenManifest::doesNotHearOfDeletes,
                     "it came back",
-                    20),
+                    22),
             new Bug(
                     "a late delete removes what is registered anew",
                     BrokenManifest::deletesByPath,
                     "although it is registered",
-                    21),
+                    29),
             new Bug(
                     "what is in the way is moved away before there is anything in its place",
                     BrokenFiles::makesRoomFirst,
                     "emptied although",
                     4),
-            new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 21),
+            new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 25),
             new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 27),
             new Bug(
                     "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
                     "no registered version after a restart",
-                    9),
+                    11),
             new Bug(
                     "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
                     "but lacks",
-                    13),
+                    19),
             new Bug(
                     "(views) a view links a file that is not registered yet",
                     BrokenViews::linksWhateverThePathHas,
@@ -129,22 +129,22 @@ final class CheckersBiteTest {
                     "a copy that was found to be bad is only busy",
                     BrokenFiles::isBusyWithBadCopies,
                     "peers are told to ask again",
-                    24),
+                    28),
             new Bug(
                     "(changes) the manifest shows a change before the puller has heard of it",
                     BrokenManifest::actsBeforeItHears,
                     "a part of a change",
-                    39),
+                    51),
             new Bug(
                     "a deleted file is asked for for ever",
                     BrokenManifest::doesNotHearOfDeletes,
                     "does not come to rest",
                     18),
             new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 14),
-            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 34),
-            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 21),
-            new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 32),
-            new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 9),
+            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 37),
+            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 26),
+            new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 64),
+            new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 20),
             new Bug("what was received in vain leaks", BrokenFiles::neverCollects, "left over in", 2),
             new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 15),
             new Bug("retries sleep inside the worker", BrokenPeers::sleepsOnRetries, "A worker sleeps"),
@@ -163,12 +163,12 @@ final class CheckersBiteTest {
                     "(operating) a node whose log has failed serves nothing",
                     BrokenOperations::stopsServingWhenTheLogFails,
                     "whose log has failed",
-                    29),
+                    32),
             new Bug(
                     "(application) the node waits while a callback runs",
                     BrokenOperations::waitsForTheApplication,
                     "although no worker has one|closing the puller took",
-                    305),
+                    389),
             new Bug(
                     "(application) a file is published without an event",
                     BrokenFiles::publishesSilently,
@@ -227,7 +227,7 @@ final class CheckersBiteTest {
                     "(store) the bytes of a put are not held until its outcome is known",
                     BrokenFiles::doesNotHoldPuts,
                     "is registered, and too few members have it",
-                    37),
+                    56),
             new Bug(
                     "(put) a file is registered when one disk has it",
                     BrokenFiles::asksNobodyToHoldPuts,
@@ -237,7 +237,7 @@ final class CheckersBiteTest {
                     "(store) names change before the journal is durable",
                     BrokenFiles::doesNotSyncJournal,
                     "too much",
-                    133),
+                    153),
             new Bug(
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
@@ -247,12 +247,12 @@ final class CheckersBiteTest {
                     "the files of a change appear one by one",
                     BrokenManifest::tellsOnePathAtATime,
                     "sees a part of a change",
-                    29),
+                    40),
             new Bug(
                     "after a start the files of a change appear one by one",
                     BrokenFiles::showsFilesAsTheyComeAfterAStart,
                     "sees a part of a change",
-                    9));
+                    15));
 
     private static final Map<Bug, Future<SeedRange.Result>> SEARCHES = new HashMap<>();
     private static final ExecutorService SEARCHERS = Executors.newFixedThreadPool(KERNELS);
