@@ -16,11 +16,12 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -52,8 +53,8 @@ class StandInIT {
             retired.put("stranded");
             retired.server.group(id).pauseServing();
             next.add(RaftGroup.valueOf(id));
-            await().atMost(TIMEOUT).until(() -> retired.setsVoters(retired, next) || next.setsVoters(retired, next));
-            await().atMost(TIMEOUT).until(() -> retired.setsVoters(next) || next.setsVoters(next));
+            retired.addVoter(next);
+            await().atMost(TIMEOUT).until(() -> retired.setsOnlyVoter(next) || next.setsOnlyVoter(next));
             retired.manage(
                     GroupManagementRequest.newRemove(ClientId.randomId(), retired.peer.getId(), 1, id, true, false));
             retired.server.close();
@@ -132,9 +133,28 @@ class StandInIT {
                     .isTrue();
         }
 
-        boolean setsVoters(Host... voters) {
+        /** Writes meanwhile, because Ratis learns the progress of a new server only from an entry that it accepts. */
+        void addVoter(Host other) throws IOException {
             RaftServer raft = server.asRaftServer();
-            List<RaftPeer> peers = Stream.of(voters).map(voter -> voter.peer).toList();
+            await().atMost(TIMEOUT).until(() -> raft.getDivision(id).getInfo().isLeaderReady());
+            var change = raft.setConfigurationAsync(
+                    new SetConfigurationRequest(ClientId.randomId(), raft.getId(), id, 1, List.of(peer, other.peer)));
+            await().atMost(TIMEOUT).until(() -> {
+                var unused = raft.submitClientRequestAsync(RaftClientRequest.newBuilder()
+                        .setClientId(ClientId.randomId())
+                        .setServerId(raft.getId())
+                        .setGroupId(id)
+                        .setMessage(Message.valueOf("write"))
+                        .setType(RaftClientRequest.writeRequestType())
+                        .build());
+                return change.isDone();
+            });
+            assertThat(change.join().isSuccess()).isTrue();
+        }
+
+        boolean setsOnlyVoter(Host voter) {
+            RaftServer raft = server.asRaftServer();
+            List<RaftPeer> peers = List.of(voter.peer);
             try {
                 return raft.getDivision(id).getInfo().isAlive()
                         && raft.setConfiguration(
