@@ -251,7 +251,7 @@ class ReplicationSettingsTest {
             } else if (preset instanceof Double share) {
                 other = Double.toString(share / 2);
             } else if (preset instanceof TimeDuration time) {
-                other = time.add(-1, time.getUnit()).toString();
+                other = time.add(time.isNonPositive() ? 1 : -1, time.getUnit()).toString();
             } else {
                 other = "77MB";
             }
