@@ -69,6 +69,11 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
         return cachedMembers().voters();
     }
 
+    /** The members that {@link #withDisks} omits. */
+    public Set<NodeId> displaced() {
+        return Set.copyOf(displaced);
+    }
+
     /**
      * The members that may have files. If a new node has the address of a member, that member's disk is gone, so a file
      * that all others lack is unavailable.

@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import java.util.Set;
 import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
@@ -67,6 +68,9 @@ final class GroupFiles {
     private final Manifest manifest;
     private final LocalFiles store;
     private final RaftMembership members;
+    /** Only {@link #poll} uses this field. */
+    private Set<NodeId> knownDisplaced = Set.of();
+
     private final Credentials credentials;
     private final Writer writer;
     private final Supplier<Optional<Problem>> standstill;
@@ -250,5 +254,10 @@ final class GroupFiles {
         quorum.check(voters.withoutFiles()).ifPresent(nodeHealth::putFailed);
         health.olderBuilds(voters.withoutReport());
         voters.arrange(chain, site);
+        Set<NodeId> displaced = members.displaced();
+        if (!displaced.equals(knownDisplaced)) {
+            knownDisplaced = displaced;
+            puller.topologyChanged(); // A missing file may now be unavailable, and its pull may pause for minutes.
+        }
     }
 }
