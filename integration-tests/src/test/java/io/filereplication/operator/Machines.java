@@ -255,7 +255,7 @@ final class Machines implements Cluster {
         try {
             machine.started(
                     new InProcessNode(machine, builder(machine, list).build(), clients, s3Keys, seeds.nextLong()));
-        } catch (IOException e) {
+        } catch (IOException | IllegalArgumentException e) {
             machine.failedToStart(String.valueOf(e.getMessage()));
         }
     }
