@@ -111,6 +111,12 @@ public final class Identity {
         }
     }
 
+    /** Durably deletes the generated id. The node must be closed. */
+    public static void forget(Path log) throws IOException {
+        Files.deleteIfExists(log.resolve(RaftDirectory.GENERATED_ID));
+        DurableFiles.LOCAL.sync(log);
+    }
+
     /** A crash in between leaves an empty log with the old id, which the next start detects as lost again. */
     private static void setAside(Path log, String lost) throws IOException {
         boolean hasEntries = Stream.of("current", "sm")

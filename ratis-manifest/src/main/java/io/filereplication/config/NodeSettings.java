@@ -173,6 +173,12 @@ public record NodeSettings(
         }
     }
 
+    /** Returns this node's id, or its name if the id was generated for another machine. */
+    public String idAfterRecovery() {
+        String id = self.getId().toString();
+        return name.fits(id) ? id : name.value();
+    }
+
     /** Reads the secrets. Throws {@link SettingException} if they are missing or unusable. */
     public ClusterSecrets readSecrets() {
         try {

@@ -100,6 +100,11 @@ final class Bootstrap {
                 .isPresent()) {
             return Standing.VOTING;
         }
+        // A node that joined under its former id now could not be reached, because the members keep that id's address.
+        Optional<MemberLog> leaderless = find(reply -> !listsThisNode(reply) && wasMember(reply));
+        if (leaderless.isPresent()) {
+            return awaitLeader(leaderless.get());
+        }
         Optional<MemberLog> replyWithoutSelf = find(reply -> !listsThisNode(reply));
         if (replyWithoutSelf.isPresent()) {
             return new Standing(Kind.ABSENT, isListed ? notAMember(replyWithoutSelf.get()) : null);

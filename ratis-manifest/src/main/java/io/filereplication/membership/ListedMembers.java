@@ -53,6 +53,15 @@ public final class ListedMembers {
         return exact != null || entry == null ? exact : withId(entry, id);
     }
 
+    /** Returns the entry with this name, or null. */
+    @Nullable
+    RaftPeer entry(MemberName name) {
+        return entries.stream()
+                .filter(entry -> name.equals(MemberName.of(entry)))
+                .findFirst()
+                .orElse(null);
+    }
+
     /** Returns the listed ids. */
     Set<RaftPeerId> ids() {
         return byId.keySet();

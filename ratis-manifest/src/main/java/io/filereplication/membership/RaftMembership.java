@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
@@ -121,6 +122,19 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
                 ? null
                 : configuration.getPeer(member.getId(), RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER);
         return repliedAt.getOrDefault(RaftIds.nodeId(member), configured == null ? member : configured);
+    }
+
+    /**
+     * Returns the member that has taken over the name and the listed address of {@code former}, which is now elsewhere.
+     * This node would send the messages for {@code former} to that member.
+     */
+    public Optional<RaftPeer> successorInList(RaftPeer former) {
+        RaftPeer entry = listed.entry(MemberName.of(former));
+        return entry == null || entry.getAddress().equals(former.getAddress())
+                ? Optional.empty()
+                : GroupMembers.atAddressOf(entry, named(MemberName.of(entry))).stream()
+                        .filter(member -> !member.equals(former))
+                        .findFirst();
     }
 
     /** Returns the members that have this name. */

@@ -7,6 +7,7 @@ import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.Problem;
 import io.filereplication.ReplicationFilter;
+import io.filereplication.config.Identity;
 import io.filereplication.config.KnownSettings;
 import io.filereplication.config.NodeKeys;
 import io.filereplication.config.NodeSettings;
@@ -549,10 +550,24 @@ public final class FileReplicationNode implements AutoCloseable {
         private RecoveryReport recover(boolean force) throws IOException {
             NodeSettings configured = readSettings();
             if (configured != null) {
-                return filledFrom(configured).recover(configured.name(), force);
+                return recover(configured, force);
             }
             return recover(
                     MemberName.of(FileReplicationPlugin.Builder.given("this node's peer: setPeer", peer)), force);
+        }
+
+        /** A copied directory may have the generated id of another machine, whose name this node must not take. */
+        private RecoveryReport recover(NodeSettings configured, boolean force) throws IOException {
+            RaftPeer self = RaftPeer.newBuilder(configured.self())
+                    .setId(configured.idAfterRecovery())
+                    .build();
+            RecoveryReport report = filledFrom(configured).setPeer(self).recover(configured.name(), force);
+            if (force && !self.equals(configured.self())) {
+                Identity.forget(configured
+                        .raft()
+                        .resolve(configured.group().getGroupId().getUuid().toString()));
+            }
+            return report;
         }
 
         private RecoveryReport recover(MemberName name, boolean force) throws IOException {

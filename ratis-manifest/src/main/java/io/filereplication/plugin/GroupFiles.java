@@ -1,6 +1,5 @@
 package io.filereplication.plugin;
 
-import java.util.Set;
 import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
@@ -43,6 +42,7 @@ import java.time.InstantSource;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.slf4j.Logger;

@@ -55,6 +55,13 @@ record JoinTarget(
             throw new IOException(
                     id + " has the log of another history: move its Raft directory away, and start it again");
         }
+        Optional<RaftPeer> successor = membership.successorInList(outsider);
+        if (successor.isPresent()) {
+            throw new IOException(id + " at " + outsider.getAddress() + " was replaced by "
+                    + successor.get().getId()
+                    + " at " + successor.get().getAddress() + ". Stop " + id
+                    + ", or empty its Raft directory and give it another name (node.peers)");
+        }
         membership.expect(outsider);
         try {
             fetcher.prove(id);

@@ -537,7 +537,8 @@ public final class MemberChange {
             return group.failedFile()
                     .filter(path -> !leaving.isEmpty())
                     .map(path -> ". No member has sent " + path + ". If only " + leaving + " had it, start " + leaving
-                            + " again, or give up the file and remove " + leaving
+                            + " again while the members list its old address (node.peers), or give up the file and remove "
+                            + leaving
                             + " by force (changeMembers().force().remove)")
                     .orElse("");
         }

@@ -56,11 +56,12 @@ final class BootstrapTest {
     /** A recovery has ended the writer session of n1. */
     @Test
     void aMemberWithAnIdFromThisNodesNameProvesThatTheLogIsLost() {
-        assertThat(standingBeside("n1-k4xwz")).isEqualTo(Kind.LOST);
-        assertThat(standingBeside("n1-spare")).isEqualTo(Kind.ABSENT);
+        assertThat(standingBeside("n1-k4xwz", true)).isEqualTo(Kind.LOST);
+        assertThat(standingBeside("n1-k4xwz", false)).as("without a leader").isEqualTo(Kind.WAITING);
+        assertThat(standingBeside("n1-spare", true)).isEqualTo(Kind.ABSENT);
     }
 
-    private static Kind standingBeside(String member) {
+    private static Kind standingBeside(String member, boolean hasLeader) {
         Bootstrap bootstrap = bootstrap(true);
         NodeId witness = OTHERS.get(0);
         bootstrap.add(
@@ -69,7 +70,7 @@ final class BootstrapTest {
                         .hasEntries(true)
                         .history(HISTORY.toString())
                         .members(Set.of(witness, NodeId.of(member)))
-                        .hasLeader(true)
+                        .hasLeader(hasLeader)
                         .build());
         return bootstrap.decide(true).kind();
     }

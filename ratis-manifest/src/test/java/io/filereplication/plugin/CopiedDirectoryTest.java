@@ -197,6 +197,9 @@ class CopiedDirectoryTest {
 
         assertThat(fr(n9, "member", "recover", "--force").code()).isZero();
 
+        try (FileReplicationNode recovered = configured("node.machine", n9).build()) {
+            assertThat(recovered.server().getId()).hasToString("n9");
+        }
         EmbeddedMember n8 = member("n8");
         copy(n9.data(), n8.data());
         assertRefused(configured("node.machine", n8), "n9", "n8");

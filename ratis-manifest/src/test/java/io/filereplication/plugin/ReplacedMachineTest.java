@@ -108,7 +108,20 @@ class ReplacedMachineTest {
         running.remove("predecessor").close();
         awaitHealthyGroup();
 
-        list.putAll(outdated);
+        running.remove("n1").close();
+        start("n1");
+        running.remove("n2").close();
+        start("n2");
+        awaitHealthyGroup();
+        EmbeddedMember successor = list.put("n3", outdated.get("n3"));
+        try (FileReplicationNode removed =
+                configured(list.get("n3").data(), peers(), "n3").build()) {
+            removed.start();
+            awaitStatus(
+                    "n3",
+                    "was replaced by " + id("n3") + " at " + successor.peer().getAddress());
+        }
+
         for (String name : List.of("n1", "n2")) {
             running.remove(name).close();
             start(name);

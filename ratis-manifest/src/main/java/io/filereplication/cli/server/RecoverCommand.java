@@ -95,7 +95,7 @@ public final class RecoverCommand implements Callable<Integer> {
         if (values.containsKey(NodeKeys.PEERS) || !Files.exists(description)) {
             NodeSettings settings =
                     ProcessSettings.of(options.directory(), values).node();
-            id = settings.self().getId().toString();
+            id = settings.idAfterRecovery();
             report = recover(FileReplicationNode.newBuilder().configure(settings));
             ofOthers = "their Raft directories";
         } else {
