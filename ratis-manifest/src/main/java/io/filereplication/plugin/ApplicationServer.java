@@ -64,6 +64,9 @@ final class ApplicationServer implements InvocationHandler {
     /** The asynchronous method returns a future, and so does not wait for the files. */
     private @Nullable Object remove(RaftGroupId id, Method method, Object[] arguments) throws Throwable {
         owned.plugin.groups().beforeRemoval(id);
+        if (method.getReturnType() != RaftClientReply.class) {
+            return forward(method, arguments); // The look-up below would wait for a group that is being created.
+        }
         RaftServer.Division division = LocalServer.division(owned.server, id);
         Object result = forward(method, arguments);
         boolean hasMovedAway =

@@ -188,7 +188,8 @@ class SplitBrainNodeTest {
         Path log = Path.of("raft", group.getUuid().toString(), "current");
         Path copy = Files.createDirectories(directory.resolve("2").resolve(log));
         try (Stream<Path> files = Files.list(directory.resolve("1").resolve(log))) {
-            for (Path file : files.toList()) {
+            // The copy stands for entries that n2 has received, which do not bring n1's owner with them.
+            for (Path file : files.filter(each -> !each.endsWith("owner")).toList()) {
                 Files.copy(file, copy.resolve(file.getFileName()));
             }
         }

@@ -25,6 +25,7 @@ public final class Advice {
 
     private static String withCommands(String sentence) {
         return sentence.replace("(node.join, or setJoining with setPeer)", "(--join)")
+                .replace("(setJoining)", "(--join)") // from a member of an earlier release
                 .replace("(changeMembers().add)", "('member add')")
                 .replace("(changeMembers().remove)", "('member remove')")
                 .replace("(changeMembers().force().remove)", "('member remove --force')")

@@ -15,6 +15,7 @@ class AdviceTest {
             quoteCharacter = '"',
             value = {
                 "setJoining, --join",
+                "\"node.join, or setJoining with setPeer\", --join",
                 "changeMembers().add, 'member add'",
                 "changeMembers().remove, 'member remove'",
                 "changeMembers, 'member add' or 'member remove'",
