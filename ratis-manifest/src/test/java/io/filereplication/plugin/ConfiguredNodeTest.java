@@ -102,7 +102,6 @@ class ConfiguredNodeTest {
         "node.per, x, There is no setting node.per",
         "node.machine, n9, set node.machine to one of [n1]",
         "node.peers.0, n2=127.0.0.1:1:2, is set both",
-        "file.replication.bandwidth.in.perpeer, fast, file.replication.bandwidth.in.per-peer",
         "node.id, n9, add n9=HOST:RAFT_PORT:DATA_PORT to node.peers",
         "node.peers, '', set node.peers",
         "node.secrets, absent, There is no secrets file"
@@ -113,6 +112,13 @@ class ConfiguredNodeTest {
                 .withMessageContaining(reason)
                 .withMessageNotContaining("--");
         assertThat(n1.data().resolve("raft")).doesNotExist();
+    }
+
+    @Test
+    void aKeyFromAnEnvironmentVariableReachesItsSetting() {
+        assertThatIllegalArgumentException()
+                .isThrownBy(configured(n1, List.of(n1), "file.replication.bandwidth.in.perpeer", "fast")::build)
+                .withMessageContaining("file.replication.bandwidth.in.per-peer");
     }
 
     @Test
