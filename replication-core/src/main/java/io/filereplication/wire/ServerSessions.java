@@ -124,8 +124,7 @@ public final class ServerSessions {
         if (!genuine) {
             throw WireException.forged(
                     ProofFailure.HELLO_TAG,
-                    "The tag of a hello is wrong: it is meant for the node that had this address, or the sender has"
-                            + " another cluster name or group");
+                    "The tag of a hello is wrong: the sender may have another secret, cluster name or group");
         }
         byte[] nonce = new byte[Protocol.NONCE_BYTES];
         random.nextBytes(nonce);
