@@ -36,7 +36,8 @@ public record MembershipReport(
         if (joining != null && enrollment != null && !enrollment.isListener() && waitsToBeAdded(enrollment)) {
             return Optional.of(
                     Code.JOINING.problem(
-                            "This node waits until a member adds it (changeMembers().add), because it may join (node.join) and"
+                            "This node is not in a group yet. It waits until a member adds it (changeMembers().add),"
+                                    + " because it may join (node.join) and"
                                     + " lists only itself (node.peers). To start a new group of one instead, remove node.join"));
         }
         return participation.removedBy().map(member -> {
