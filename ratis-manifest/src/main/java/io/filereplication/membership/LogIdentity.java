@@ -59,7 +59,7 @@ public final class LogIdentity {
     private final Supplier<Collection<RaftPeer>> members;
     private final MemberTransport client;
     private final Ticker time;
-    private final boolean isOfApplication;
+    private final GroupKind groupKind;
     /** Senders that are neither members nor listed, with the addresses from their own RPCs. */
     private final Map<NodeId, RaftPeer> unlistedSenders = new ConcurrentHashMap<>();
     /** Peers to which a periodic log request is in flight. */
@@ -133,8 +133,7 @@ public final class LogIdentity {
     /**
      * @param members returns the members and the nodes that the settings list
      * @param clients makes a client for the given peers
-     * @param isOfApplication true if the application's own state machine contains the manifest. Such a member need not
-     *     respond, and its RPCs pass
+     * @param groupKind in a group of the kind {@code INSIDE}, a member need not respond, and its RPCs pass
      */
     LogIdentity(
             NodeId self,
@@ -142,13 +141,13 @@ public final class LogIdentity {
             Supplier<Collection<RaftPeer>> members,
             Function<Supplier<Collection<RaftPeer>>, MemberTransport> clients,
             Ticker time,
-            boolean isOfApplication) {
+            GroupKind groupKind) {
         this.self = self;
         this.ownLog = ownLog;
         this.members = members;
         this.client = clients.apply(() -> peers().values());
         this.time = time;
-        this.isOfApplication = isOfApplication;
+        this.groupKind = groupKind;
     }
 
     public void setRepliers(Repliers listener) {
@@ -265,7 +264,7 @@ public final class LogIdentity {
                 .thenApply(response -> decode(member, response));
         return Timeouts.failAfter(RESPONSE_TIMEOUT, decoded)
                 .exceptionally(failure -> {
-                    if (isOfApplication || Reasons.unwrap(failure) instanceof StateMachineException) {
+                    if (groupKind == GroupKind.INSIDE || Reasons.unwrap(failure) instanceof StateMachineException) {
                         return MemberLog.unknown(member);
                     }
                     throw new CompletionException(failure);

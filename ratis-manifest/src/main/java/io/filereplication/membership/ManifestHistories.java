@@ -19,10 +19,8 @@ import org.apache.ratis.protocol.exceptions.StateMachineException;
  *
  * @param transport also reaches the members that only a leader's notification has named, because a new member knows no
  *     others
- * @param isOfApplication true if an application's state machine contains the manifest, and so may not support the
- *     request
  */
-public record ManifestHistories(NodeId self, Manifest manifest, MemberTransport transport, boolean isOfApplication)
+public record ManifestHistories(NodeId self, Manifest manifest, MemberTransport transport, GroupKind groupKind)
         implements Histories {
     private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(5);
 
@@ -38,7 +36,7 @@ public record ManifestHistories(NodeId self, Manifest manifest, MemberTransport 
                 .thenApply(response ->
                         Optional.ofNullable(StatusMessages.decodeLog(response).history()));
         return Timeouts.failAfter(RESPONSE_TIMEOUT, reported).handle((history, failure) -> {
-            if (failure == null ? history.isPresent() || isOfApplication : isUnsupported(failure)) {
+            if (failure == null ? history.isPresent() || groupKind == GroupKind.INSIDE : isUnsupported(failure)) {
                 return failure == null ? history : Optional.empty();
             }
             throw new CompletionException(member + " does not name its history", failure);
@@ -48,6 +46,7 @@ public record ManifestHistories(NodeId self, Manifest manifest, MemberTransport 
     /** An application's state machine may reject the request, or respond with something else. */
     private boolean isUnsupported(Throwable failure) {
         Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
-        return isOfApplication && (cause instanceof StateMachineException || cause instanceof IllegalArgumentException);
+        return groupKind == GroupKind.INSIDE
+                && (cause instanceof StateMachineException || cause instanceof IllegalArgumentException);
     }
 }

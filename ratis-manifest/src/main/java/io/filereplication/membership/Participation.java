@@ -82,13 +82,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private final LogWitness witness;
     private final LogOwner owner;
     private final LogIdentity peers;
-    /**
-     * False in an application's own server, where the application decides who is a member and when a group is
-     * bootstrapped.
-     */
-    private final boolean managesMembers;
-    /** True if the application's own state machine contains the manifest. */
-    private final boolean isOfApplication;
+    private final GroupKind groupKind;
 
     private final AtomicBoolean hasClaimedLog = new AtomicBoolean();
     private final Runnable recordSoon;
@@ -164,7 +158,6 @@ public final class Participation implements ManifestListener, AutoCloseable {
      *     part
      * @param known returns the members and the nodes that the settings list
      * @param clients makes a client for the given peers
-     * @param isOfApplication see {@link LogIdentity}
      */
     public Participation(
             NodeId self,
@@ -173,16 +166,15 @@ public final class Participation implements ManifestListener, AutoCloseable {
             LogWitness witness,
             Supplier<Collection<RaftPeer>> known,
             Function<Supplier<Collection<RaftPeer>>, MemberTransport> clients,
-            boolean isOfApplication) {
+            GroupKind groupKind) {
         this.self = self;
         this.host = host;
         this.witness = witness;
         this.owner = enrollment == null ? LogOwner.of(self) : new LogOwner(enrollment.name(), self);
-        this.managesMembers = enrollment != null;
-        this.isOfApplication = isOfApplication;
-        Standing first = managesMembers ? new Standing(Kind.WAITING, null) : Standing.VOTING;
+        this.groupKind = groupKind;
+        Standing first = groupKind == GroupKind.NODE ? new Standing(Kind.WAITING, null) : Standing.VOTING;
         this.state = new Unopened(self, witness, enrollment, first);
-        this.peers = new LogIdentity(self, new OwnLog(), known, clients, host.time(), isOfApplication);
+        this.peers = new LogIdentity(self, new OwnLog(), known, clients, host.time(), groupKind);
         this.recordSoon = coalescingTrigger(this::record, host.time());
         this.syncSoon = coalescingTrigger(witness::sync, host.time());
         this.checkPausesSoon = coalescingTrigger(this::checkPauses, host.time());
@@ -283,18 +275,19 @@ public final class Participation implements ManifestListener, AutoCloseable {
         LocalLog log = open.log();
         // A node that has lost its log must be allowed to write before it has received entries, because in an idle
         // group only its own write triggers replication.
-        if (isOfApplication) {
+        if (groupKind == GroupKind.INSIDE) {
             return !awaitsFirstEntry()
                     || (log.isLeaderReady() && withoutManifest().isEmpty());
         }
-        return managesMembers // In an application's server, first make sure that the group's log belongs to a manifest.
+        // In an application's server, first make sure that the group's log belongs to a manifest.
+        return groupKind == GroupKind.NODE
                 || (hasMemberWithManifest && log.hasLeader() && host.manifest().stopped() == null)
                 || host.manifest().history() != null
                 || (host.manifest().stopped() == null && (log.isLeaderReady() || log.expectedHistory() != null));
     }
 
     private boolean awaitsFirstEntry() {
-        return isOfApplication
+        return groupKind == GroupKind.INSIDE
                 && !isFirstEntryForced
                 && !hasMemberWithManifest
                 && host.manifest().history() == null;
@@ -355,7 +348,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     /** A member that reports that the group has removed this node. */
     public Optional<NodeId> removedBy() {
-        return Optional.ofNullable(managesMembers ? remover() : null);
+        return Optional.ofNullable(groupKind == GroupKind.NODE ? remover() : null);
     }
 
     /**
@@ -444,7 +437,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         // to be added. In a file group, this also applies to candidates with log entries, because a re-added server
         // still has the file group's old log.
         LocalLog log = now.log();
-        if ((!isOfApplication || rpc.type() == Rpc.Type.EMPTY_VOTE)
+        if ((groupKind.isFileGroup() || rpc.type() == Rpc.Type.EMPTY_VOTE)
                 && log != null
                 && !log.members().contains(rpc.from())) {
             return Optional.of(rpc.from() + " is not a member");
@@ -453,7 +446,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
             return Optional.of(
                     rpc.from() + " must not lead: it may have lost log entries, or cannot write or send them");
         }
-        if (!isOfApplication && log != null && progress != null) {
+        if (groupKind.isFileGroup() && log != null && progress != null) {
             log.prepareVoteFor(progress);
         }
         return Optional.empty();
@@ -467,7 +460,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         }
         // In an application's server, a recovering node with an empty log may vote. Its vote can only elect the first
         // leader of a new group, which the application must be able to bootstrap.
-        boolean isNew = !managesMembers && now.is(Kind.RECOVERING) && log != null && log.isEmpty();
+        boolean isNew = groupKind != GroupKind.NODE && now.is(Kind.RECOVERING) && log != null && log.isEmpty();
         return !now.is(Kind.VOTING) && !isNew;
     }
 
@@ -611,7 +604,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private void record() {
         LogState now = state;
         LocalLog log = now.log();
-        if (log != null && !isOfApplication && !now.is(Kind.LOST)) {
+        if (log != null && groupKind.isFileGroup() && !now.is(Kind.LOST)) {
             claim(log);
         }
         if (now instanceof Open open && open.is(Kind.VOTING)) {

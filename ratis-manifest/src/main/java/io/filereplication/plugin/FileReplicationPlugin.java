@@ -158,7 +158,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
         return group -> {
             groups.requireNotRemoved(group);
             GroupParts parts = groups.find(group);
-            StateMachine own = parts != null && parts.hasStateMachine()
+            StateMachine own = parts != null && parts.kind().isFileGroup()
                     ? parts.stateMachine()
                     : groups.isFormerFileGroup(group) ? null : others.apply(group);
             // The application may have added the group, with a manifest inside its state machine.

@@ -6,6 +6,7 @@ import io.filereplication.Problem;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
+import io.filereplication.membership.GroupKind;
 import io.filereplication.setup.LocalServer;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
@@ -24,6 +25,7 @@ final class GroupContext {
     private final SharedParts node;
     private final LocalServer server;
     private final GroupSettings settings;
+    private final GroupKind kind;
     private final Closer closer;
     private final GroupId id;
     private final Executor events;
@@ -32,10 +34,12 @@ final class GroupContext {
     private final NodeLog log;
     private final SecureRandom random;
 
-    GroupContext(SharedParts node, LocalServer server, GroupSettings settings, Closer closer, int workers) {
+    GroupContext(
+            SharedParts node, LocalServer server, GroupSettings settings, GroupKind kind, Closer closer, int workers) {
         this.node = node;
         this.server = server;
         this.settings = settings;
+        this.kind = kind;
         this.closer = closer;
         id = RaftIds.groupId(settings.group());
         events = node.applicationThreads.newExecutor(name() + "-events", 1);
@@ -123,6 +127,10 @@ final class GroupContext {
 
     GroupSettings settings() {
         return settings;
+    }
+
+    GroupKind kind() {
+        return kind;
     }
 
     GroupId id() {

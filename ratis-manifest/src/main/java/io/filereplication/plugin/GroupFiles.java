@@ -19,6 +19,7 @@ import io.filereplication.fetch.PeerHealth;
 import io.filereplication.fetch.Routes;
 import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.manifest.Manifest;
+import io.filereplication.membership.GroupKind;
 import io.filereplication.membership.LogIdentity;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Reachability;
@@ -136,7 +137,7 @@ final class GroupFiles {
         boolean usesRelays = peers.routes() != null;
         removalNotice = new RemovalNotice(context.scheduler(), context.random()::nextLong);
         quorum = newWriteQuorum(usesRelays);
-        if (raft.beside().isPresent()) {
+        if (context.kind() == GroupKind.BESIDE) {
             // The server gets such a group some time after the plugin's start.
             quorum.awaitFirst(writer.opened(), writer.timeout());
         }

@@ -5,6 +5,7 @@ import io.filereplication.Problem;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.Deliveries;
+import io.filereplication.membership.GroupKind;
 import io.filereplication.membership.Participation;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Reachability;
@@ -76,7 +77,6 @@ final class GroupLeadership implements Succession.Raft {
     private final RaftMembership members;
     private final Participation participation;
     private final NodeHealth health;
-    private final boolean isGuest;
     private final Parameters parameters;
     private final PortProbes portProbes;
     private final StaleConnectionFix staleConnections;
@@ -106,7 +106,6 @@ final class GroupLeadership implements Succession.Raft {
         this.participation = raft.participation;
         this.health = raft.health;
         this.ratis = raft.ratis;
-        this.isGuest = raft.isGuest();
         this.parameters = node.parameters;
         this.portProbes = node.portProbes;
         this.staleConnections = node.staleConnections;
@@ -124,10 +123,6 @@ final class GroupLeadership implements Succession.Raft {
             manifest.watchSessions(
                     new CommitNoticeFix(context::running, context.newScheduler("commits", 1))::onApplied);
         }
-    }
-
-    private boolean isOfApplication() {
-        return context.settings().manifest() != null;
     }
 
     /** A voter that only lacks a leader is fit. Otherwise a leader that has stepped down would soon stand again. */
@@ -271,11 +266,11 @@ final class GroupLeadership implements Succession.Raft {
             } else {
                 watchConnections(division);
             }
-            if (!isOfApplication()) {
+            if (context.kind().isFileGroup()) {
                 BlockedAppenderFix.apply(division);
                 watchDeliveries(division);
             }
-            if (!isOfApplication() && isGuest) {
+            if (context.kind() == GroupKind.GUEST || context.kind() == GroupKind.BESIDE) {
                 QuorumLimitsFix.apply(division);
             }
             if (isLeader()) {
@@ -284,7 +279,7 @@ final class GroupLeadership implements Succession.Raft {
         }
         participation.abstainFromVotes(isLogStuck() || reachability.isUnableToReplicate());
         if (!isStopping) {
-            if (!isOfApplication()) {
+            if (context.kind().isFileGroup()) {
                 reachability.probe(portProbes.isCommonRound());
             }
             succession.check();
@@ -321,12 +316,13 @@ final class GroupLeadership implements Succession.Raft {
     /** In an application's own group, returns false unless the manifest has stopped. */
     @Override
     public boolean isLeader() {
-        RaftServer.Division division = isOfApplication() && manifest.stopped() == null ? null : context.running();
+        RaftServer.Division division =
+                context.kind() == GroupKind.INSIDE && manifest.stopped() == null ? null : context.running();
         return division != null && division.getInfo().isLeader();
     }
 
     private boolean isLogStuck() {
-        return !isOfApplication() && health.isLogStuck();
+        return context.kind().isFileGroup() && health.isLogStuck();
     }
 
     @Override

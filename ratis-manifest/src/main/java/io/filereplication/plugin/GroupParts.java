@@ -12,6 +12,7 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.StateMachineObserver;
 import io.filereplication.membership.Enrollment;
+import io.filereplication.membership.GroupKind;
 import io.filereplication.membership.JoinHandler;
 import io.filereplication.membership.OwnerCheck;
 import io.filereplication.membership.Participation;
@@ -116,13 +117,14 @@ final class GroupParts implements AutoCloseable {
         PullLatencies latencies = new PullLatencies();
         PullerConfig pull = pullerConfig(host.node().settings, settings, latencies);
         int threads = pull.threads() + Store.SYNC_THREADS; // the fsyncs of a batch must not displace other work
-        context = new GroupContext(host.node(), host.server(), settings, closer, threads);
+        GroupKind kind = kindOf(settings, enrollment, beside);
+        context = new GroupContext(host.node(), host.server(), settings, kind, closer, threads);
 
         // Each step uses only the fields that are assigned above it, except in callbacks.
         RaftProperties properties = host.node().properties;
         ownerCheck = new OwnerCheck(
                 context.self(), enrollment, settings.addresses(), settings.storageRoot(), properties, context.log());
-        stateMachine = settings.manifest() == null ? newStateMachine(properties, enrollment != null, onRemoved) : null;
+        stateMachine = kind.isFileGroup() ? newStateMachine(properties, onRemoved) : null;
         manifest = stateMachine == null ? Objects.requireNonNull(settings.manifest()) : stateMachine.manifest();
         store = GroupFiles.openStore(context, manifest, this::files);
 
@@ -132,12 +134,23 @@ final class GroupParts implements AutoCloseable {
 
         disks = new DiskProbe(settings.storageRoot(), context::running, raft.health);
         status = newStatus(latencies, host.snapshots());
-        requests = newRequests(enrollment == null ? null : newJoinHandler());
+        requests = newRequests();
         upgrade = newUpgrade(settings.storageRoot());
 
         lifecycle = newLifecycle(host.serving());
         subscribe();
         beside().ifPresent(group -> group.problemSources().forEach(status::addProblemSource));
+    }
+
+    private static GroupKind kindOf(
+            GroupSettings settings, @Nullable Enrollment enrollment, @Nullable HostedGroup beside) {
+        if (enrollment != null) {
+            return GroupKind.NODE;
+        }
+        if (beside != null) {
+            return GroupKind.BESIDE;
+        }
+        return settings.manifest() == null ? GroupKind.GUEST : GroupKind.INSIDE;
     }
 
     private static PullerConfig pullerConfig(
@@ -149,13 +162,14 @@ final class GroupParts implements AutoCloseable {
      * Fails if another state machine has written the group's Raft directory. A node also fails with the directory of
      * another member, while an application's server must start; see {@link #beforeLogOpens}.
      */
-    private ManifestStateMachine newStateMachine(RaftProperties properties, boolean isNode, Runnable onRemoved)
+    private ManifestStateMachine newStateMachine(RaftProperties properties, Runnable onRemoved)
             throws StorageException {
         ManifestStateMachine machine = new ManifestStateMachine(context.id(), new Observer(onRemoved));
         for (Path directory : RaftDirectories.of(properties, settings().group())) {
             try {
                 machine.requireOwn(directory, properties);
-                Optional<Problem> obstacle = isNode ? ownerCheck.obstacle(directory) : Optional.empty();
+                Optional<Problem> obstacle =
+                        kind() == GroupKind.NODE ? ownerCheck.obstacle(directory) : Optional.empty();
                 if (obstacle.isPresent()) {
                     throw new IllegalArgumentException(obstacle.get().toString());
                 }
@@ -194,12 +208,11 @@ final class GroupParts implements AutoCloseable {
                 target, gone == null ? JoinHandler.GONE : gone, context.newScheduler("members", 1), context.newLog());
     }
 
-    /** {@code joinHandler} is null in an application's own server, which adds no node on request. */
-    private MemberRequests newRequests(@Nullable JoinHandler joinHandler) {
+    private MemberRequests newRequests() {
         return new MemberRequests(
                 status.local,
                 raft.participation::describe,
-                joinHandler == null ? request -> JoinReply.NONE : joinHandler::handle,
+                kind() == GroupKind.NODE ? newJoinHandler()::handle : request -> JoinReply.NONE,
                 raft::termReport,
                 files.trash::handle,
                 leadership.reachability::report,
@@ -258,7 +271,7 @@ final class GroupParts implements AutoCloseable {
         Path directory = division.getRaftStorage().getStorageDir().getRoot().toPath();
         Optional<Problem> obstacle;
         try {
-            obstacle = raft.isGuest() ? ownerCheck.obstacle(directory) : Optional.empty();
+            obstacle = kind() == GroupKind.NODE ? Optional.empty() : ownerCheck.obstacle(directory);
         } catch (IOException e) {
             obstacle = Optional.of(Problem.Code.LOG_DAMAGED
                     .problem("The owner of the Raft directory " + directory + " cannot be read: " + Reasons.of(e)
@@ -309,8 +322,8 @@ final class GroupParts implements AutoCloseable {
         lifecycle.onStandingChecked();
     }
 
-    boolean hasStateMachine() {
-        return stateMachine != null;
+    GroupKind kind() {
+        return context.kind();
     }
 
     /** Throws {@link IllegalStateException} if the application's own state machine contains the manifest. */

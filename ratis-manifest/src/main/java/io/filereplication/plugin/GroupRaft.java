@@ -12,6 +12,7 @@ import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.manifest.StoppedBefore;
 import io.filereplication.membership.Enrollment;
+import io.filereplication.membership.GroupKind;
 import io.filereplication.membership.Joining;
 import io.filereplication.membership.ListedMembers;
 import io.filereplication.membership.LogIdentity;
@@ -101,7 +102,7 @@ final class GroupRaft {
         Scheduler connections = context.newScheduler("connections", CONNECTION_WORKERS);
         Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(new GroupClient(
                 self, settings.group(), peers, node.memberConnections, node.polls, connections::executeSoon));
-        LogWitness witness = context.own(openWitness(context, store, enrollment != null));
+        LogWitness witness = context.own(openWitness(context, store));
         participation = context.own(new Participation(
                 self,
                 new Participation.Host(
@@ -117,7 +118,7 @@ final class GroupRaft {
                 witness,
                 members::allAndListed,
                 clients::apply,
-                settings.manifest() != null));
+                context.kind()));
         if (enrollment != null) {
             histories().setRepliers((asked, reply, failure) -> onResult(asked, reply, failure, connections));
         }
@@ -133,7 +134,7 @@ final class GroupRaft {
                 writerSettings(node));
         barrier = context.own(new ReadBarrier(
                 // An application's own state machine may change its state after it has advanced the manifest.
-                settings.manifest() == null ? this::termReportForReads : () -> null,
+                context.kind().isFileGroup() ? this::termReportForReads : () -> null,
                 histories().transport(() -> ofThisHistory(members.peers(RaftPeerRole.FOLLOWER))),
                 manifest::appliedIndex,
                 writer::awaitCurrent,
@@ -161,13 +162,12 @@ final class GroupRaft {
      * A node with an empty log never votes in its former history again, and the term of that history could be higher
      * than that of the leader which adds the node. So only an application's server restores the term of an empty log.
      */
-    private static LogWitness openWitness(GroupContext context, LocalFiles store, boolean isNode)
-            throws StorageException {
+    private static LogWitness openWitness(GroupContext context, LocalFiles store) throws StorageException {
         GroupSettings settings = context.settings();
         LogWitness witness = new LogWitness(context.self(), settings.storageRoot(), store.journaled(), context.log());
         for (Path directory : RaftDirectories.of(context.node().properties, settings.group())) {
             try {
-                if (!isNode
+                if (context.kind() != GroupKind.NODE
                         || !RaftDirectory.examine(directory, context.node().properties)
                                 .isEmpty()) {
                     witness.restoreTerm(directory.resolve("current"));
@@ -184,11 +184,6 @@ final class GroupRaft {
                 StorageException.Kind.FAILED,
                 "The Raft directory " + raftDirectory + " cannot be used: " + Reasons.of(cause),
                 cause);
-    }
-
-    /** Returns true in an application's own server, whose settings were chosen for other groups. */
-    boolean isGuest() {
-        return enrollment == null;
     }
 
     /** Starts the checks of this node's standing. Call this once. */

@@ -207,7 +207,7 @@ final class GroupTable implements Referrals.Receiver {
             release(id);
             throw e;
         }
-        if (opened.hasStateMachine()) {
+        if (opened.kind().isFileGroup()) {
             var unused = opened.stateMachine().getServer().thenRun(() -> mark(id));
         }
         boolean isStarted;

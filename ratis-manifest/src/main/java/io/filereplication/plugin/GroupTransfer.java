@@ -72,11 +72,6 @@ abstract class GroupTransfer {
 
     abstract SnapshotSource newSource(Parts parts, Histories histories, SnapshotDownload receiving) throws IOException;
 
-    /**
-     * Returns true if the application, and not the plugin, has the state machine that contains the group's manifest.
-     */
-    abstract boolean isManifestEmbedded(GroupParts withFiles);
-
     /** The number of snapshots of other members that this process has loaded. */
     abstract long installations();
 
@@ -125,7 +120,7 @@ abstract class GroupTransfer {
                                     node.memberConnections,
                                     node.polls,
                                     scheduler::executeSoon)),
-                            isManifestEmbedded(replicated));
+                            replicated.kind());
             LeaderCheck leader = new LeaderCheck(histories, scheduler);
             SecureRandom random = new SecureRandom();
             Credentials credentials = new Credentials(node.secrets, node.clusterName, channelOf, self).ofSnapshots();

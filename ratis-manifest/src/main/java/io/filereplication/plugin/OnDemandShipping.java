@@ -159,11 +159,6 @@ final class OnDemandShipping {
         }
 
         @Override
-        boolean isManifestEmbedded(GroupParts withFiles) {
-            return true;
-        }
-
-        @Override
         long installations() {
             return onDemand.shipped().installations();
         }

@@ -367,8 +367,7 @@ final class RatisGroup implements MemberChange.Group {
     private void handOverIfLeaving(GroupMembers present, GroupMembers next) throws IOException, InterruptedException {
         List<RaftPeer> staying =
                 present.voters().stream().filter(next.voters()::contains).toList();
-        boolean isOfApplication = context.settings().manifest() != null;
-        if (isOfApplication || present.voters().size() != 2 || staying.size() != 1) {
+        if (!context.kind().isFileGroup() || present.voters().size() != 2 || staying.size() != 1) {
             return;
         }
         RaftPeer successor = staying.get(0);

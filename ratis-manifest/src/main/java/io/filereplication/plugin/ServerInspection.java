@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import static io.filereplication.setup.LocalServer.division;
 
 import io.filereplication.ids.RaftIds;
+import io.filereplication.membership.GroupKind;
 import io.filereplication.setup.BuiltServer;
 import io.filereplication.setup.EarlierStarts;
 import io.filereplication.setup.Findings;
@@ -190,7 +191,7 @@ final class ServerInspection {
     private boolean hasFileGroup(RaftServer server) {
         for (RaftGroupId id : server.getGroupIds()) {
             GroupParts files = fileGroups.find(id);
-            if (files != null && files.hasStateMachine()) {
+            if (files != null && files.kind().isFileGroup()) {
                 return true;
             }
         }
@@ -202,7 +203,7 @@ final class ServerInspection {
         GroupParts files = fileGroups.find(id);
         RaftServer.Division division = division(server, id);
         return files != null
-                && files.hasStateMachine()
+                && files.kind().isFileGroup()
                 && division != null
                 && !registered.containsKey(id)
                 && !files.stateMachine().getServer().isDone()
@@ -275,7 +276,7 @@ final class ServerInspection {
 
     /** Returns the part of the plugin that a group lacks if its state machine is not from the registry, or null. */
     private static @Nullable Need needOfRegistry(@Nullable GroupParts files, SnapshotTransfer transfer) {
-        if (files != null && files.hasStateMachine()) {
+        if (files != null && files.kind().isFileGroup()) {
             return Need.MANIFEST;
         }
         return transfer == SnapshotTransfer.LACKS_WRAPPER ? Need.SNAPSHOTS : null;
@@ -298,7 +299,7 @@ final class ServerInspection {
                 .map(peer -> files == null ? peer : files.members().where(peer))
                 .toList();
         boolean canDiscover = ServerPorts.isOnGrpc(node.properties, node.parameters);
-        boolean isBeside = files != null && files.beside().isPresent();
+        boolean isBeside = files != null && files.kind() == GroupKind.BESIDE;
         return Rules.apply(new GroupAddresses(
                 server, group.getGroupId(), members, addresses, canDiscover, files != null, isBeside));
     }

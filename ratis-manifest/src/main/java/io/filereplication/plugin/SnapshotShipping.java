@@ -85,7 +85,7 @@ final class SnapshotShipping {
      * @param hasGate true once the server uses the {@link #gate}, without which no download starts
      */
     StateMachine ship(RaftGroupId id, StateMachine own, @Nullable GroupParts replicated, BooleanSupplier hasGate) {
-        if (replicated != null && replicated.hasStateMachine()) {
+        if (replicated != null && replicated.kind().isFileGroup()) {
             return shipFileGroup(id, own, replicated, hasGate);
         }
         if (!shipsApplications) {
@@ -169,11 +169,6 @@ final class SnapshotShipping {
         @Override
         SnapshotSource newSource(Parts parts, Histories histories, SnapshotDownload receiving) {
             return parts.store().ofHistory(histories::own);
-        }
-
-        @Override
-        boolean isManifestEmbedded(GroupParts withFiles) {
-            return !withFiles.hasStateMachine();
         }
 
         @Override

@@ -39,9 +39,9 @@ final class LogIdentityTest {
     private @Nullable UUID ownHistory = OURS;
     private @Nullable UUID expectedHistory;
     private @Nullable Supplier<Collection<RaftPeer>> queriedPeers;
-    private final LogIdentity logIdentity = newLogIdentity(false);
+    private final LogIdentity logIdentity = newLogIdentity(GroupKind.NODE);
 
-    private LogIdentity newLogIdentity(boolean isOfApplication) {
+    private LogIdentity newLogIdentity(GroupKind kind) {
         return new LogIdentity(
                 NodeId.of("n1"),
                 new LogIdentity.OwnLog() {
@@ -69,7 +69,7 @@ final class LogIdentityTest {
                     return new RecordingTransport();
                 },
                 time,
-                isOfApplication);
+                kind);
     }
 
     private final class RecordingTransport implements MemberTransport {
@@ -258,7 +258,7 @@ final class LogIdentityTest {
         assertThat(ofManifest.join()).isPresent();
 
         CompletableFuture<Optional<String>> ofApplication =
-                rejection(newLogIdentity(true), new LogIdentity.Sender(), OTHER, null);
+                rejection(newLogIdentity(GroupKind.INSIDE), new LogIdentity.Sender(), OTHER, null);
         requests.remove().completeExceptionally(new IOException("UnsupportedOperationException"));
         assertThat(ofApplication).isCompletedWithValue(Optional.empty());
     }

@@ -70,7 +70,7 @@ final class ParticipationTest {
     /** The voters of the old configuration during a membership change. */
     private List<RaftPeer> formerVoters = List.of();
 
-    private boolean isOfApplication;
+    private GroupKind kindWithoutEnrollment = GroupKind.GUEST;
     private boolean isEstablished;
     private boolean hasLeader;
     private boolean isLeaderReady;
@@ -133,7 +133,7 @@ final class ParticipationTest {
                                 ? CompletableFuture.failedFuture(new IOException("down"))
                                 : CompletableFuture.completedFuture(
                                         response.build().toByteString())),
-                isOfApplication);
+                enrollment == null ? kindWithoutEnrollment : GroupKind.NODE);
         node.start();
     }
 
@@ -220,7 +220,7 @@ final class ParticipationTest {
     @Test
     void theFirstManifestEntryWaitsUntilOldAndNewVotersOfAJointConfigurationHaveAManifest() {
         enrollment = null;
-        isOfApplication = true;
+        kindWithoutEnrollment = GroupKind.INSIDE;
         isLeaderReady = true;
         voters = List.of(N1);
         formerVoters = List.of(N1, N2);
@@ -432,7 +432,7 @@ final class ParticipationTest {
                 .as("a file group in an application's server")
                 .isFalse();
 
-        isOfApplication = true;
+        kindWithoutEnrollment = GroupKind.INSIDE;
         restart(10);
         assertThat(accepts(Rpc.Type.VOTE)).isTrue();
         assertThat(accepts(Rpc.Type.EMPTY_VOTE)).isFalse();
