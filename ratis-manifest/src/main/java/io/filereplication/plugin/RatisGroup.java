@@ -345,9 +345,11 @@ final class RatisGroup implements MemberChange.Group {
             var unused = writer.awaitCurrent();
             NodeId leader = allMembers.here().leader();
             if (e instanceof ReconfigurationInProgressException && leader != null) {
-                List<RaftPeerId> members =
-                        present.all().stream().map(RaftPeer::getId).toList();
-                StagingTimeoutFix.enforce(raftClient, RaftIds.peerId(leader), members, admin.properties());
+                RaftPeerId id = RaftIds.peerId(leader);
+                GroupInfoReply info = raftClient.getGroupManagementApi(id).info(group);
+                if (StagingTimeoutFix.isOverdue(info.getRoleInfoProto(), present.all(), node.properties)) {
+                    var unusedReply = raftClient.admin().transferLeadership(null, id, 3_000);
+                }
             }
             throw e;
         }
