@@ -322,6 +322,13 @@ class ServerSettingsIT {
             cluster.start()
                     .await("n1 leads", () -> servers.get(0).ofFiles().getInfo().isLeaderReady());
             assertFilesWork(cluster, "");
+
+            Server follower = servers.get(1);
+            assertThat(follower.files
+                            .changeMembers()
+                            .force()
+                            .remove(follower.peer().getId(), TestCluster.TIMEOUT))
+                    .containsExactly(servers.get(0).peer());
         }
     }
 

@@ -5,20 +5,17 @@ import io.filereplication.log.Reasons;
 import io.filereplication.time.Timeouts;
 import java.io.IOException;
 import java.net.Socket;
-import java.util.Collection;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
-import org.apache.ratis.client.RaftClient;
-import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.client.impl.ClientProtoUtils;
-import org.apache.ratis.conf.Parameters;
-import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
 import org.apache.ratis.proto.RaftProtos.GroupListReplyProto;
+import org.apache.ratis.proto.RaftProtos.RaftClientReplyProto;
 import org.apache.ratis.proto.grpc.AdminProtocolServiceGrpc;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupInfoReply;
@@ -28,14 +25,14 @@ import org.apache.ratis.protocol.GroupListRequest;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftClientRequest;
-import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.SetConfigurationRequest;
+import org.apache.ratis.protocol.TransferLeadershipRequest;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
+import org.apache.ratis.protocol.exceptions.RaftException;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
-import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.util.IOUtils;
@@ -46,7 +43,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Sends Ratis's administrative requests to other servers, without retries. All groups of a server share its
- * {@link MemberConnections} and one {@link RequestBudget}. Thread-safe.
+ * {@link MemberConnections} and one {@link RequestBudget}. Requests that a leader may hold for seconds bypass the
+ * budget, because they would hold up the checks. Thread-safe.
  */
 public final class AdminClient {
     /** If a request to change the members times out, the leader continues, and the next request finds it done. */
@@ -57,8 +55,6 @@ public final class AdminClient {
      */
     public static final long NO_CALL_ID = 0;
 
-    private final RaftProperties ofServer;
-    private final Parameters parameters;
     private final MemberConnections connections;
     private final RequestBudget budget = new RequestBudget(Timeouts.after(RequestBudget.MIN_INTERVAL));
     private final ClientId id = ClientId.randomId();
@@ -74,9 +70,7 @@ public final class AdminClient {
         }
     }
 
-    public AdminClient(RaftProperties ofServer, Parameters parameters, MemberConnections connections) {
-        this.ofServer = ofServer;
-        this.parameters = parameters;
+    public AdminClient(MemberConnections connections) {
         this.connections = connections;
     }
 
@@ -134,15 +128,53 @@ public final class AdminClient {
     /** Sends one request to make {@code voters} the members of a group, and throws if it is rejected. Blocks. */
     public void setConfiguration(RaftGroupId group, RaftPeer server, List<RaftPeer> voters) throws IOException {
         SetConfigurationRequest request = new SetConfigurationRequest(id, server.getId(), group, NO_CALL_ID, voters);
-        RaftClientReply reply = ClientProtoUtils.toRaftClientReply(send(
-                server,
-                new AdminCall<>(
-                        AdminProtocolServiceGrpc.getSetConfigurationMethod(),
-                        ClientProtoUtils.toSetConfigurationRequestProto(request),
-                        request,
-                        ClientProtoUtils::toRaftClientReplyProto)));
+        RaftClientReply reply = ClientProtoUtils.toRaftClientReply(send(server, callOf(request)));
         if (!reply.isSuccess()) {
             throw new IOException(server.getId() + " has rejected the members of " + group, reply.getException());
+        }
+    }
+
+    /** Changes the members of a group, and throws Ratis's exception if the leader rejects that. Blocks. */
+    public void changeMembers(RaftGroupId group, RaftPeer leader, SetConfigurationRequest.Arguments change)
+            throws IOException {
+        sendToLeader(
+                leader,
+                callOf(new SetConfigurationRequest(id, leader.getId(), group, NO_CALL_ID, change)),
+                REQUEST_TIMEOUT);
+    }
+
+    /** Makes the leader hand over to {@code successor}, or step down if that is null. Blocks. */
+    public void transferLeadership(RaftGroupId group, RaftPeer leader, @Nullable RaftPeerId successor, Duration timeout)
+            throws IOException {
+        TransferLeadershipRequest request =
+                new TransferLeadershipRequest(id, leader.getId(), group, NO_CALL_ID, successor, timeout.toMillis());
+        sendToLeader(
+                leader,
+                new AdminCall<>(
+                        AdminProtocolServiceGrpc.getTransferLeadershipMethod(),
+                        ClientProtoUtils.toTransferLeadershipRequestProto(request),
+                        request,
+                        ClientProtoUtils::toRaftClientReplyProto),
+                REQUEST_TIMEOUT.add(timeout.toMillis(), TimeUnit.MILLISECONDS));
+    }
+
+    private static AdminCall<?, RaftClientReplyProto> callOf(SetConfigurationRequest request) {
+        return new AdminCall<>(
+                AdminProtocolServiceGrpc.getSetConfigurationMethod(),
+                ClientProtoUtils.toSetConfigurationRequestProto(request),
+                request,
+                ClientProtoUtils::toRaftClientReplyProto);
+    }
+
+    private void sendToLeader(RaftPeer leader, AdminCall<?, RaftClientReplyProto> call, TimeDuration limit)
+            throws IOException {
+        // A connection that cannot be created must fail the future too.
+        CompletableFuture<RaftClientReplyProto> reply =
+                CompletableFuture.completedFuture(call).thenCompose(same -> connections.send(leader, same, limit));
+        RaftException failure =
+                ClientProtoUtils.toRaftClientReply(await(leader, reply)).getException();
+        if (failure != null) {
+            throw failure;
         }
     }
 
@@ -168,31 +200,18 @@ public final class AdminClient {
     }
 
     private <R> R await(RaftPeer server, Object content, Supplier<CompletableFuture<R>> sender) throws IOException {
+        return await(server, budget.send(connections.adminKey(server), content, sender));
+    }
+
+    private static <R> R await(RaftPeer server, CompletableFuture<R> reply) throws IOException {
         try {
-            return budget.send(connections.adminKey(server), content, sender).get();
+            return reply.get();
         } catch (ExecutionException e) {
             throw IOUtils.toIOException(e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw IOUtils.toInterruptedIOException("A request to " + server.getId() + " was interrupted", e);
         }
-    }
-
-    /** Creates a client with connections of its own, for a change of members. It does not retry. */
-    public RaftClient connect(RaftGroupId group, Collection<RaftPeer> servers, @Nullable RaftPeerId leader) {
-        return new ServiceAddresses(properties())
-                .newClient(parameters)
-                .setLeaderId(leader)
-                .setRaftGroup(RaftGroup.valueOf(group, servers))
-                .setRetryPolicy(RetryPolicies.noRetry())
-                .build();
-    }
-
-    /** Returns a copy of the server's properties, with the timeout of these requests. */
-    public RaftProperties properties() {
-        RaftProperties properties = new RaftProperties(ofServer);
-        RaftClientConfigKeys.Rpc.setRequestTimeout(properties, REQUEST_TIMEOUT);
-        return properties;
     }
 
     /** Returns if something listens at {@code address}. Sends nothing. */
@@ -202,7 +221,7 @@ public final class AdminClient {
         }
     }
 
-    /** Returns the root cause. Ratis wraps it in a message about its number of attempts. */
+    /** Describes the root cause of a failed request. */
     public static String rootCause(Exception failure) {
         Throwable root = Reasons.root(failure);
         // Ratis's message about a timeout describes its request.

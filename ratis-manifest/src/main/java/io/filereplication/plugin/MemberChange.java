@@ -101,7 +101,7 @@ public final class MemberChange {
     }
 
     /** The group whose members change. */
-    interface Group extends FilteredCopies.Source, AutoCloseable {
+    interface Group extends FilteredCopies.Source {
         /** The current members; without voters if this node is in no group. */
         GroupMembers members();
 
@@ -157,10 +157,6 @@ public final class MemberChange {
 
         /** Submits the configuration {@code next} to Raft. Fails if the current members are not {@code present}. */
         void set(GroupMembers present, GroupMembers next) throws IOException, InterruptedException;
-
-        /** Closes connections. The group can be used again. */
-        @Override
-        void close();
     }
 
     /**
@@ -220,38 +216,35 @@ public final class MemberChange {
                                 .build());
         String name = joining.getId() + " at " + joining.getAddress();
         Deadline deadline = new Deadline(time, timeout);
-        try (group) {
-            GroupMembers now = members();
-            rejectIfFollowing(
-                    followed ->
-                            !(RaftIds.isListener(joining) ? followed.listeners() : followed.voters()).contains(joining),
-                    joining.getId());
-            RaftPeer known = now.find(joining.getId());
-            if (known != null
-                    && (!known.getAddress().equals(joining.getAddress())
-                            || (AddressBook.hasAddress(known)
-                                    && AddressBook.hasAddress(joining)
-                                    && !known.getDataStreamAddress().equals(joining.getDataStreamAddress())))) {
-                throw new MemberChangeException(
-                        Kind.INVALID,
-                        joining.getId() + " is already a member, at " + known.getAddress() + " and "
-                                + known.getDataStreamAddress()
-                                + ". If the member has lost its log, add it under a new id. If it has moved, give every node its new"
-                                + " address (node.peers)");
-            }
-            if (known != null && now.listeners().contains(known) != RaftIds.isListener(joining)) {
-                throw new MemberChangeException(
-                        Kind.INVALID,
-                        joining.getId() + " is already a " + (RaftIds.isListener(joining) ? "voter" : "listener")
-                                + ". To change its role, remove it, and start it with the other role (node.role)");
-            }
-            if (wanted.apply(now).voters().isEmpty()) {
-                throw new MemberChangeException(
-                        Kind.INVALID,
-                        "The listener " + name + " would replace the last voter: give it another address and name");
-            }
-            return new Attempt(name + " was not made a member", deadline).change(wanted);
+        GroupMembers now = members();
+        rejectIfFollowing(
+                followed -> !(RaftIds.isListener(joining) ? followed.listeners() : followed.voters()).contains(joining),
+                joining.getId());
+        RaftPeer known = now.find(joining.getId());
+        if (known != null
+                && (!known.getAddress().equals(joining.getAddress())
+                        || (AddressBook.hasAddress(known)
+                                && AddressBook.hasAddress(joining)
+                                && !known.getDataStreamAddress().equals(joining.getDataStreamAddress())))) {
+            throw new MemberChangeException(
+                    Kind.INVALID,
+                    joining.getId() + " is already a member, at " + known.getAddress() + " and "
+                            + known.getDataStreamAddress()
+                            + ". If the member has lost its log, add it under a new id. If it has moved, give every node its new"
+                            + " address (node.peers)");
         }
+        if (known != null && now.listeners().contains(known) != RaftIds.isListener(joining)) {
+            throw new MemberChangeException(
+                    Kind.INVALID,
+                    joining.getId() + " is already a " + (RaftIds.isListener(joining) ? "voter" : "listener")
+                            + ". To change its role, remove it, and start it with the other role (node.role)");
+        }
+        if (wanted.apply(now).voters().isEmpty()) {
+            throw new MemberChangeException(
+                    Kind.INVALID,
+                    "The listener " + name + " would replace the last voter: give it another address and name");
+        }
+        return new Attempt(name + " was not made a member", deadline).change(wanted);
     }
 
     /**
@@ -266,14 +259,12 @@ public final class MemberChange {
     public List<RaftPeer> remove(RaftPeerId member, Duration timeout)
             throws MemberChangeException, InterruptedException {
         Deadline deadline = new Deadline(time, timeout);
-        try (group) {
-            rejectName(member);
-            if (members().without(member).voters().isEmpty()) {
-                throw new MemberChangeException(Kind.INVALID, member + " is the last voter: add another member first");
-            }
-            rejectIfFollowing(followed -> followed.find(member) != null, member);
-            return new Attempt(member + " was not removed", deadline).change(members -> members.without(member));
+        rejectName(member);
+        if (members().without(member).voters().isEmpty()) {
+            throw new MemberChangeException(Kind.INVALID, member + " is the last voter: add another member first");
         }
+        rejectIfFollowing(followed -> followed.find(member) != null, member);
+        return new Attempt(member + " was not removed", deadline).change(members -> members.without(member));
     }
 
     private void rejectName(RaftPeerId member) throws MemberChangeException {

@@ -32,14 +32,13 @@ record MemberReconciler(GroupParts parts, Step.Change change, Consumer<String> o
     /** See {@link LocalGroup#follow}. */
     String run() throws InterruptedException {
         List<String> reasons = new ArrayList<>();
-        try (MemberChange.Group group = parts.newRatisGroup()) {
-            for (RaftPeer peer : Following.plan(change, RaftIds.peerId(parts.context.self()))) {
-                try {
-                    change(group, parts.members().where(peer));
-                    return "";
-                } catch (IOException | IllegalArgumentException | CompletionException e) {
-                    reasons.add("The file group cannot follow the change of " + peer.getId() + ": " + Reasons.of(e));
-                }
+        MemberChange.Group group = parts.newRatisGroup();
+        for (RaftPeer peer : Following.plan(change, RaftIds.peerId(parts.context.self()))) {
+            try {
+                change(group, parts.members().where(peer));
+                return "";
+            } catch (IOException | IllegalArgumentException | CompletionException e) {
+                reasons.add("The file group cannot follow the change of " + peer.getId() + ": " + Reasons.of(e));
             }
         }
         return String.join(". ", reasons);

@@ -46,28 +46,24 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
-import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.GroupInfoReply;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
-import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
 import org.apache.ratis.protocol.exceptions.ReconfigurationInProgressException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * The Raft group of {@link MemberChange}: submits configurations to the leader, and polls the status of each member.
  * Not thread-safe.
  */
 final class RatisGroup implements MemberChange.Group {
-    private static final Logger LOG = LoggerFactory.getLogger(RatisGroup.class);
     private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
     private static final Duration TRANSFER_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration STEP_DOWN_TIMEOUT = Duration.ofSeconds(3);
 
     private final GroupContext context;
     private final SharedParts node;
@@ -85,8 +81,8 @@ final class RatisGroup implements MemberChange.Group {
     private final MemberRequests requests;
     private final NodeId self;
     private final Exclusions exclusions = new Exclusions(this::send, MEMBER_TIMEOUT);
-    /** Made for the first request, and reused while the leader stays. */
-    private @Nullable RaftClient client;
+    /** The number of requests that were sent without a known leader. */
+    private int guesses;
 
     RatisGroup(
             GroupContext context,
@@ -328,11 +324,12 @@ final class RatisGroup implements MemberChange.Group {
     @Override
     public void set(GroupMembers present, GroupMembers next) throws IOException, InterruptedException {
         handOverIfLeaving(present, next);
-        RaftClient raftClient = clientOfLeader(present);
+        RaftPeer leader = leaderAmong(present.voters());
         try {
-            raftClient
-                    .admin()
-                    .setConfiguration(SetConfigurationRequest.Arguments.newBuilder()
+            admin.changeMembers(
+                    group,
+                    leader,
+                    SetConfigurationRequest.Arguments.newBuilder()
                             .setMode(SetConfigurationRequest.Mode.COMPARE_AND_SET)
                             .setServersInCurrentConf(present.voters())
                             .setListenersInCurrentConf(present.listeners())
@@ -343,13 +340,10 @@ final class RatisGroup implements MemberChange.Group {
             // If a follower's reply is lost, Ratis 3.3.0 learns the follower's position only from the reply to the next
             // entry. In an idle group, a change of members would wait forever.
             var unused = writer.awaitCurrent();
-            NodeId leader = allMembers.here().leader();
-            if (e instanceof ReconfigurationInProgressException && leader != null) {
-                RaftPeerId id = RaftIds.peerId(leader);
-                GroupInfoReply info = raftClient.getGroupManagementApi(id).info(group);
-                if (StagingTimeoutFix.isOverdue(info.getRoleInfoProto(), present.all(), node.properties)) {
-                    var unusedReply = raftClient.admin().transferLeadership(null, id, 3_000);
-                }
+            if (e instanceof ReconfigurationInProgressException
+                    && StagingTimeoutFix.isOverdue(
+                            admin.rawInfo(group, leader).getRole(), present.all(), node.properties)) {
+                admin.transferLeadership(group, leader, null, STEP_DOWN_TIMEOUT);
             }
             throw e;
         }
@@ -378,7 +372,7 @@ final class RatisGroup implements MemberChange.Group {
         if (!mayLead || RaftIds.nodeId(successor).equals(allMembers.here().leader())) {
             return;
         }
-        var unused = clientOfLeader(present).admin().transferLeadership(successor.getId(), TRANSFER_TIMEOUT.toMillis());
+        admin.transferLeadership(group, leaderAmong(present.voters()), successor.getId(), TRANSFER_TIMEOUT);
         try {
             writer.awaitCurrent().get(TRANSFER_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
         } catch (ExecutionException | TimeoutException e) {
@@ -387,33 +381,15 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     /**
-     * Returns a client for the leader that this node follows. Ratis's own search adopts the members that any server
-     * names, so a member of another history would lead it away for good.
+     * Returns the leader that this node follows. Without one, for example after this node's removal, returns the voters
+     * in turn. Ratis's own search adopts the members that any server names, so a member of another history would lead
+     * it away for good.
      */
-    private RaftClient clientOfLeader(GroupMembers present) {
+    private RaftPeer leaderAmong(List<RaftPeer> candidates) {
         NodeId known = allMembers.here().leader();
-        RaftPeerId leader = present.voters().stream()
+        return candidates.stream()
                 .filter(voter -> RaftIds.nodeId(voter).equals(known))
-                .map(RaftPeer::getId)
                 .findAny()
-                .orElse(null);
-        if (client == null || (leader != null && !leader.equals(client.getLeaderId()))) {
-            close();
-            client = admin.connect(group, present.voters(), leader);
-        }
-        return client;
-    }
-
-    @Override
-    public void close() {
-        RaftClient last = client;
-        client = null;
-        try {
-            if (last != null) {
-                last.close();
-            }
-        } catch (IOException e) {
-            LOG.warn("{}: the Raft client {} did not close cleanly", context.log(), last.getId(), e);
-        }
+                .orElseGet(() -> candidates.get(guesses++ % candidates.size()));
     }
 }

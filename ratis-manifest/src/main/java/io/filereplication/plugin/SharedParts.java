@@ -117,7 +117,7 @@ final class SharedParts implements AutoCloseable {
             memberConnections = new MemberConnections(
                     properties, this.parameters, probeThreads::executeSoon, probeThreads, startPeriod::isActive);
             polls = new MemberPolls(self, memberConnections, probeThreads);
-            admin = new AdminClient(properties, this.parameters, memberConnections);
+            admin = new AdminClient(memberConnections);
             dataConnections = new DataConnections(self.value(), properties, this.parameters, settings.fetch());
             portProbes = new PortProbes(probeThreads, dataConnections);
             secretsThread.execute(() -> {

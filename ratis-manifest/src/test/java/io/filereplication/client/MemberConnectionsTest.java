@@ -204,7 +204,7 @@ class MemberConnectionsTest {
         startServer();
         MemberConnections connections = connections(LONG_MILLIS);
         send(connections, GROUP, "now").get();
-        AdminClient admin = admin(connections);
+        AdminClient admin = new AdminClient(connections);
 
         assertThat(admin.list(peer)).containsExactly(GROUP);
         assertThat(admin.info(GROUP, peer).getGroup().getPeers()).containsExactly(peer);
@@ -219,7 +219,7 @@ class MemberConnectionsTest {
 
     @Test
     void theFirstAdministrativeRequestReachesAServerThatWasDown() throws Exception {
-        AdminClient admin = admin(connections(LONG_MILLIS));
+        AdminClient admin = new AdminClient(connections(LONG_MILLIS));
         for (int i = 0; i < 3; i++) {
             assertThatThrownBy(() -> admin.list(peer)).hasRootCauseInstanceOf(ConnectException.class);
         }
@@ -255,7 +255,8 @@ class MemberConnectionsTest {
         MemberConnections connections = connections(LONG_MILLIS);
 
         assertThat(send(connections, GROUP, "now").get().isSuccess()).isTrue();
-        assertThat(admin(connections).info(GROUP, peer).getGroup().getPeers()).containsExactly(peer);
+        assertThat(new AdminClient(connections).info(GROUP, peer).getGroup().getPeers())
+                .containsExactly(peer);
     }
 
     @Test
@@ -378,10 +379,6 @@ class MemberConnectionsTest {
         ServerSocket socket = closer.add(new ServerSocket(port, 5, InetAddress.getLoopbackAddress()));
         socket.setSoTimeout(LONG_MILLIS);
         return socket;
-    }
-
-    private AdminClient admin(MemberConnections connections) {
-        return new AdminClient(properties, new Parameters(), connections);
     }
 
     private MemberConnections connections(int timeoutMillis) {

@@ -78,7 +78,4 @@ public abstract class GroupOfIds implements MemberChange.Group {
     public final BitSet excluded(NodeId member, List<FilePath> paths) {
         throw new AssertionError("No member has a filter");
     }
-
-    @Override
-    public final void close() {}
 }

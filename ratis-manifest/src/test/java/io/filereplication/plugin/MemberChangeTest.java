@@ -194,9 +194,6 @@ final class MemberChangeTest {
                 throw new IOException("no answer");
             }
         }
-
-        @Override
-        public void close() {}
     }
 
     private void lacks(String member) {
