@@ -53,7 +53,7 @@ final class Registrations implements AutoCloseable {
         List<CompletableFuture<ChangeResult>> replies = new ArrayList<>(count);
         long began = System.nanoTime();
         for (Change change : changes) {
-            replies.add(writer.submit(change).response());
+            replies.add(writer.submit(change, false, () -> false).response());
         }
         for (CompletableFuture<ChangeResult> reply : replies) {
             ChangeResult result = reply.get(60, TimeUnit.SECONDS);

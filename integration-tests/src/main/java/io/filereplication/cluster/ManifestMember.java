@@ -79,7 +79,8 @@ public final class ManifestMember extends Member {
     public Writer writer(RaftGroup group, Scheduler scheduler, WriterSettings settings) {
         NodeId self = NodeId.of(id());
         RaftGroupId id = group.getGroupId();
-        var connections = new MemberConnections(properties, new Parameters(), scheduler::executeSoon, scheduler);
+        var connections =
+                new MemberConnections(properties, new Parameters(), scheduler::executeSoon, scheduler, () -> false);
         var polls = new MemberPolls(self, connections, scheduler);
         GroupClient client = new GroupClient(self, id, group::getPeers, connections, polls, scheduler::executeSoon);
         Writer writer = new Writer(

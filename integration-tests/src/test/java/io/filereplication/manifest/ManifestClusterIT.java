@@ -94,7 +94,10 @@ class ManifestClusterIT extends ManifestClusterFixture {
     /** Registers each file in its own log entry. */
     private static void registerEach(Writer writer, String prefix, int from, int to) throws InterruptedException {
         for (int i = from; i < to; i++) {
-            assertThat(writer.submit(register(prefix + i)).response().join().outcome())
+            assertThat(writer.submit(register(prefix + i), false, () -> false)
+                            .response()
+                            .join()
+                            .outcome())
                     .isEqualTo(Outcome.DONE);
         }
     }
@@ -165,7 +168,7 @@ class ManifestClusterIT extends ManifestClusterFixture {
         Writer writer = writer(present);
         registerEach(writer, "before-", 0, 5);
         away.stop();
-        writer.submit(delete("before-0")).response().join();
+        writer.submit(delete("before-0"), false, () -> false).response().join();
         registerUntilPurged(writer, "during-", cluster.running());
 
         cluster.start();
@@ -233,7 +236,7 @@ class ManifestClusterIT extends ManifestClusterFixture {
         for (int round = 0; round < 3; round++) {
             for (int i = 0; i < 200; i++) {
                 paths.add(FilePath.of("path-" + (i % 10) + "/v" + round + "-" + i));
-                answers.add(writer.submit(register(paths.get(paths.size() - 1).toString()))
+                answers.add(writer.submit(register(paths.get(paths.size() - 1).toString()), false, () -> false)
                         .response());
             }
             if (cluster.leader().equals(own)) {
@@ -241,7 +244,8 @@ class ManifestClusterIT extends ManifestClusterFixture {
             }
             cluster.leader().stop();
             paths.add(FilePath.of("while-leaderless-" + round));
-            answers.add(writer.submit(register("while-leaderless-" + round)).response());
+            answers.add(writer.submit(register("while-leaderless-" + round), false, () -> false)
+                    .response());
             cluster.start();
         }
         Lsn last = new Lsn(0, 0);
@@ -266,7 +270,7 @@ class ManifestClusterIT extends ManifestClusterFixture {
         Writer one = writer(writing);
         Writer other = writer(reading);
         for (int i = 0; i < 20; i++) {
-            one.submit(register("file-" + i)).response().join();
+            one.submit(register("file-" + i), false, () -> false).response().join();
             other.awaitCurrent().get(30, TimeUnit.SECONDS);
             assertThat(manifest(reading).get(FilePath.of("file-" + i))).isNotNull();
         }

@@ -45,7 +45,10 @@ class ManifestGroupsIT extends ManifestClusterFixture {
     }
 
     private static void commit(Writer writer, Change change) throws Exception {
-        assertThat(writer.submit(change).response().get(60, TimeUnit.SECONDS).outcome())
+        assertThat(writer.submit(change, false, () -> false)
+                        .response()
+                        .get(60, TimeUnit.SECONDS)
+                        .outcome())
                 .isEqualTo(Outcome.DONE);
     }
 

@@ -170,7 +170,8 @@ final class Stalls {
                 asked + " to get a reply from each voter, and to count " + healthy,
                 () -> Optional.of(asked.call(group -> group.members()
                                         .nodes(Duration.ofSeconds(5))
-                                        .thenApply(replies -> WriteOutlook.of(new GroupOverview(replies, Set.of(), -1)))
+                                        .thenApply(replies ->
+                                                WriteOutlook.of(new GroupOverview(replies, Set.of(), Set.of(), -1)))
                                         .thenApply(writes ->
                                                 writes.answering() == healthy + 1 && writes.working() == healthy))
                                 .join())

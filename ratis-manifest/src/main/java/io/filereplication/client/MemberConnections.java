@@ -126,12 +126,10 @@ public final class MemberConnections implements AutoCloseable {
 
     private volatile boolean isClosed;
 
-    /** The tasks of {@code worker} may block for seconds. */
-    public MemberConnections(RaftProperties properties, Parameters parameters, Executor worker, Ticker time) {
-        this(properties, parameters, worker, time, () -> false);
-    }
-
-    /** {@code isStarting} returns true while the server starts its groups, and must not block. */
+    /**
+     * The tasks of {@code worker} may block for seconds. {@code isStarting} returns true while the server starts its
+     * groups, and must not block.
+     */
     public MemberConnections(
             RaftProperties properties,
             Parameters parameters,

@@ -12,11 +12,6 @@ import java.util.function.ToLongFunction;
  * @param s3Requests the requests of the S3 endpoint, by operation and status
  */
 public record Observation(Reading now, Reading before, double seconds, Map<List<String>, Number> s3Requests) {
-    /** Creates an observation of a group without an S3 endpoint. */
-    public Observation(Reading now, Reading before, double seconds) {
-        this(now, before, seconds, Map.of());
-    }
-
     /** Returns the growth of {@code counted} per second. */
     double perSecond(ToLongFunction<Reading> counted) {
         return seconds <= 0 ? 0 : (counted.applyAsLong(now) - counted.applyAsLong(before)) / seconds;

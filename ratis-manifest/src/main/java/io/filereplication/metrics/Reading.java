@@ -43,18 +43,7 @@ public record Reading(
             int votersResponding,
             Map<NodeId, Boolean> responding,
             boolean writesFail,
-            boolean differ) {
-        /** The members of a group that is beside no other. */
-        public Members(
-                boolean isLeader,
-                boolean hasLeader,
-                int voters,
-                int votersResponding,
-                Map<NodeId, Boolean> responding,
-                boolean writesFail) {
-            this(isLeader, hasLeader, voters, votersResponding, responding, writesFail, false);
-        }
-    }
+            boolean differ) {}
 
     /**
      * The build of this node, the disk of its files, and its trash. Both sizes of the disk are 0 until they are known.
@@ -80,11 +69,7 @@ public record Reading(
             boolean catchUpCompleted,
             long caughtUpIndex,
             boolean problem,
-            Map<String, Long> health) {
-        public Readiness(boolean fullyCaughtUp, boolean catchUpCompleted, long caughtUpIndex, boolean problem) {
-            this(fullyCaughtUp, catchUpCompleted, caughtUpIndex, problem, Map.of());
-        }
-    }
+            Map<String, Long> health) {}
 
     /**
      * Statistics of the manifest's snapshots.

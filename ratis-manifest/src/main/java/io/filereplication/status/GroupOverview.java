@@ -23,13 +23,9 @@ public final class GroupOverview {
      * Compares the members' replies.
      *
      * @param strangers members whose logs have another history, so that their log indexes mean nothing here
+     * @param slow the result of {@link Members#slow}
      * @param due a log index that every member should have applied by now, or -1
      */
-    public GroupOverview(Map<NodeId, MemberAnswer<NodeStatus>> replies, Set<NodeId> strangers, long due) {
-        this(replies, strangers, Set.of(), due);
-    }
-
-    /** Like the other constructor, with the result of {@link Members#slow}. */
     public GroupOverview(
             Map<NodeId, MemberAnswer<NodeStatus>> replies, Set<NodeId> strangers, Set<NodeId> slow, long due) {
         this.slow = Set.copyOf(slow);

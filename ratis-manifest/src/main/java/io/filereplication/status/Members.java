@@ -12,7 +12,6 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executor;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import java.util.function.Predicate;
@@ -38,20 +37,8 @@ public final class Members {
 
     /**
      * {@code node} and {@code file} provide the status of {@code self}. Requests to the other members go through
-     * {@code transport}. Futures complete on {@code application}, where callbacks may block.
-     */
-    @Internal
-    public Members(
-            NodeId self,
-            Supplier<NodeStatus> node,
-            Function<FilePath, FileStatus> file,
-            MemberTransport transport,
-            Executor application) {
-        this(self, node, file, transport, new Callbacks(application), member -> false);
-    }
-
-    /**
-     * Like the other constructor, with the threads of a group. {@code isHeard} is true for a member whose bytes arrive.
+     * {@code transport}. Futures complete on {@code callbacks}. {@code isHeard} is true for a member whose bytes
+     * arrive.
      */
     @Internal
     public Members(

@@ -207,20 +207,12 @@ public final class Writer implements AutoCloseable {
     /**
      * Submits one change. Blocks while the queue is full.
      *
-     * @return a call whose {@link Pending#response()} completes within the timeout
-     */
-    public Pending submit(Change change) {
-        return submit(change, false, () -> false);
-    }
-
-    /**
-     * Like {@link #submit(Change)}.
-     *
      * @param isDeferred true if the change takes its place in the queue, but is sent only with a later call that is not
      *     deferred, or after {@link #flush}
      * @param isAbandoned the change is rejected if this is true when its log entry is made. Called with the lock held
+     * @return a call whose {@link Pending#response()} completes within the timeout
      */
-    Pending submit(Change change, boolean isDeferred, BooleanSupplier isAbandoned) {
+    public Pending submit(Change change, boolean isDeferred, BooleanSupplier isAbandoned) {
         LogEntries.Encoded encoded = LogEntries.encode(change);
         Pending call = new Pending(change, encoded, 0, 0, isAbandoned);
         if (encoded.bytes() > settings.maxEntryBytes()) {

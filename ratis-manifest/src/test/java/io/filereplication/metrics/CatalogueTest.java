@@ -13,7 +13,7 @@ import org.junit.jupiter.api.Test;
 /** The catalogue contains every statistic, each metric shows the right one, and names are unique. */
 class CatalogueTest {
     private static final Reading BEFORE = Readings.from(1_000);
-    private static final Observation SEEN = new Observation(Readings.from(2_000), BEFORE, 10);
+    private static final Observation SEEN = new Observation(Readings.from(2_000), BEFORE, 10, Map.of());
 
     @Test
     void namesAreDifferentAndPlain() {
@@ -106,7 +106,7 @@ class CatalogueTest {
     @Test
     void aRateIsTheGrowthPerSecond() {
         assertThat(single().get("pulled_per_second")).isEqualTo(100.0);
-        assertThat(new Observation(BEFORE, BEFORE, 0)
+        assertThat(new Observation(BEFORE, BEFORE, 0, Map.of())
                         .perSecond(reading -> reading.pull().get(PullNumber.PULLED)))
                 .as("without an earlier reading")
                 .isZero();

@@ -204,7 +204,7 @@ class ServingThreadsTest {
 
     private static void fetch(AuthenticatedFetcher fetcher, FileEntry entry, byte[] content) {
         FetchItem item =
-                new FetchItem(entry, new MemoryPartialFile(entry, content, 0), new PrefixHasher(), () -> false);
+                SampleFiles.item(entry, new MemoryPartialFile(entry, content, 0), new PrefixHasher(), () -> false);
         try {
             assertThat(fetcher.fetch(SERVER, List.of(item))).containsExactly(new FetchOutcome.Received(content.length));
         } catch (InterruptedException e) {

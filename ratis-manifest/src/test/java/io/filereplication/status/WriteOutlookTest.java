@@ -47,7 +47,7 @@ final class WriteOutlookTest {
                                             .toList()
                                     : List.of())));
         }
-        return WriteOutlook.of(new GroupOverview(replies, Set.of(), -1));
+        return WriteOutlook.of(new GroupOverview(replies, Set.of(), Set.of(), -1));
     }
 
     @Test

@@ -164,7 +164,8 @@ final class WriterFaultsTest {
         private void submit() throws InterruptedException {
             FilePath path = FilePath.of("file-" + changes.size());
             Change.Put put = new Change.Put(path, Sha256.OF_EMPTY, 0, Instant.EPOCH, Attributes.NONE, null);
-            changes.put(path, writer.submit(new Change(1, List.of(), List.of(put), ByteString.EMPTY)));
+            changes.put(
+                    path, writer.submit(new Change(1, List.of(), List.of(put), ByteString.EMPTY), false, () -> false));
         }
 
         private void read() throws InterruptedException {

@@ -89,7 +89,7 @@ final class WriterTest {
     }
 
     private Pending submit(Change change) {
-        return writer.submit(change);
+        return writer.submit(change, false, () -> false);
     }
 
     private CompletableFuture<Void> awaitCurrent() {
@@ -159,7 +159,7 @@ final class WriterTest {
                 WriterSettings.defaults());
         List<Pending> all = new ArrayList<>();
         for (int i = 0; i < 6_000; i++) {
-            all.add(large.submit(put("d".repeat(200) + "/" + "f".repeat(200) + i)));
+            all.add(large.submit(put("d".repeat(200) + "/" + "f".repeat(200) + i), false, () -> false));
         }
         large.start();
         time.runReady();

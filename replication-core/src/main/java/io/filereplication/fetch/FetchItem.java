@@ -47,12 +47,6 @@ public record FetchItem(
         @Internal LongConsumer onAppended,
         @Internal Consumer<SignOfLife> onSignOfLife,
         @Internal @Nullable ByteBuffer inline) {
-    /** Creates an item that comes from one peer. */
-    @Internal
-    public FetchItem(FileEntry entry, PartialFile destination, PrefixHasher hasher, BooleanSupplier cancelled) {
-        this(entry, destination, hasher, cancelled, null, entry::sizeBytes, bytes -> {}, sign -> {}, null);
-    }
-
     @Internal
     public FetchItem {
         Objects.requireNonNull(entry, "entry");

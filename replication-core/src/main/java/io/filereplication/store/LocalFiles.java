@@ -91,14 +91,12 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
      *
      * @param bytes the sum of the files' sizes
      * @param oldest when the oldest file lost its path; null if there is none
-     * @param time how long files stay; zero if the trash is off
      * @param maxBytes the limit for the sum of the files' {@linkplain TrashLimits#countedBytes counted bytes}; 0 if the
      *     trash is off
      * @param earlyFiles the files that this process has evicted before they expired, because of that limit or for free
      *     space
      */
-    record TrashStatus(
-            long files, long bytes, @Nullable Instant oldest, Duration time, long maxBytes, long earlyFiles) {}
+    record TrashStatus(long files, long bytes, @Nullable Instant oldest, long maxBytes, long earlyFiles) {}
 
     /**
      * Permanently deletes files of the trash. A recently deleted file must stay until its round is over, and ending a

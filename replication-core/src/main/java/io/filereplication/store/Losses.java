@@ -292,7 +292,6 @@ final class Losses {
                 Stream.concat(waiting.stream().map(DeletedFile::at), trash.oldest())
                         .min(Instant::compareTo)
                         .orElse(null),
-                trash.time(),
                 trash.maxBytes(),
                 trash.earlyFiles());
     }

@@ -255,10 +255,6 @@ public final class Trash {
         return batches.values().stream().map(batch -> batch.oldest);
     }
 
-    public Duration time() {
-        return limits.time();
-    }
-
     /** The limit of {@link #countedBytes}; 0 if the trash is off. */
     public long maxBytes() {
         return maxBytes;

@@ -57,7 +57,7 @@ abstract class FetchFixture {
     }
 
     static FetchItem item(FileEntry entry, byte[] content, int presentBytes) {
-        return new FetchItem(
+        return SampleFiles.item(
                 entry,
                 new MemoryPartialFile(entry, content, presentBytes),
                 SampleFiles.hasher(content, presentBytes),

@@ -68,7 +68,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
 
         // The restart ends the current answer. The next attempt fetches the rest.
         assertThat(outcome.receivedBytes()).isGreaterThanOrEqualTo(8 * MIB);
-        FetchItem rest = new FetchItem(entry, item.destination(), item.hasher(), () -> false);
+        FetchItem rest = SampleFiles.item(entry, item.destination(), item.hasher(), () -> false);
         assertThat(fetch(rest)).isEqualTo(new FetchOutcome.Received(30L * MIB - outcome.receivedBytes()));
         assertThat(partialBytes(rest)).isEqualTo(content);
         assertThat(network.doubted()).as("another node may have the address").isPositive();
@@ -189,7 +189,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
         AtomicBoolean cancelled = new AtomicBoolean();
         MemoryPartialFile destination = new MemoryPartialFile(entry, content, 0);
         PrefixHasher hasher = new PrefixHasher();
-        FetchItem item = new FetchItem(entry, destination, hasher, () -> {
+        FetchItem item = SampleFiles.item(entry, destination, hasher, () -> {
             cancelled.compareAndSet(false, destination.length() >= 2 * MIB);
             return cancelled.get();
         });
@@ -233,7 +233,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
         network.onAnswer(packets -> List.of(new MemoryTransport.Sent(
                 packets.get(0).bytes(), Duration.ofSeconds(14).toNanos())));
         long startNanos = scheduler.nanoTime();
-        FetchItem item = new FetchItem(
+        FetchItem item = SampleFiles.item(
                 entry,
                 new MemoryPartialFile(entry, content, 0),
                 new PrefixHasher(),
@@ -270,7 +270,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
         FileEntry entry = peer.hold("f", 5, content);
         MemoryPartialFile destination = new MemoryPartialFile(entry, content, 0);
         List<Long> queued = new ArrayList<>();
-        FetchItem item = new FetchItem(entry, destination, new PrefixHasher(), () -> {
+        FetchItem item = SampleFiles.item(entry, destination, new PrefixHasher(), () -> {
             queued.add(peer.server().stats().bytes() - destination.length());
             return false;
         });
@@ -297,7 +297,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
         FileEntry entry = peer.hold("f", 5, content);
         incoming.limitEachPeer(OptionalLong.of(MIB));
         long startNanos = scheduler.nanoTime();
-        FetchItem item = new FetchItem(
+        FetchItem item = SampleFiles.item(
                 entry,
                 new MemoryPartialFile(entry, content, 0),
                 new PrefixHasher(),
@@ -384,7 +384,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
         network.onRequest(hello -> {
             network.onRequest(UnaryOperator.identity());
             AtomicInteger polls = new AtomicInteger();
-            FetchItem other = new FetchItem(
+            FetchItem other = SampleFiles.item(
                     entry,
                     new MemoryPartialFile(entry, content, 0),
                     new PrefixHasher(),

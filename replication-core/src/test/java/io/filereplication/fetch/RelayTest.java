@@ -87,7 +87,8 @@ final class RelayTest extends FetchFixture {
                             new MemoryDisk(), new MapManifest(), any -> true, scheduler, () -> Instant.EPOCH)
                     .files()
                     .prefetch(upload)) {
-                FetchItem item = new FetchItem(upload, prefetched, new PrefixHasher(), () -> false).upTo(() -> MIB);
+                FetchItem item = SampleFiles.item(upload, prefetched, new PrefixHasher(), () -> false)
+                        .upTo(() -> MIB);
 
                 assertThat(fetch(item)).isEqualTo(new FetchOutcome.Received(MIB));
                 assertThat(network.sentRequests(Lane.BULK)).isOne();

@@ -194,7 +194,7 @@ class SessionRenewalTest extends FetchFixture {
         delayResponses(SessionRenewalTest::isHelloAnswer);
         List<FetchOutcome> meanwhile = new ArrayList<>();
         AtomicInteger polls = new AtomicInteger();
-        FetchItem impatient = new FetchItem(
+        FetchItem impatient = SampleFiles.item(
                 entry,
                 new MemoryPartialFile(entry, content, 0),
                 new PrefixHasher(),

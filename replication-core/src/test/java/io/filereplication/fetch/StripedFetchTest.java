@@ -144,7 +144,7 @@ final class StripedFetchTest extends FetchFixture {
     void aCancelledFetchAbortsItsHandshakesAndMarksNoPeerAsFailed() throws Exception {
         silenceAllButTheFirstPeer();
         FetchItem plain = item(entry, content, 0);
-        FetchItem item = new FetchItem(entry, plain.destination(), plain.hasher(), () -> plain.offset() > 0)
+        FetchItem item = SampleFiles.item(entry, plain.destination(), plain.hasher(), () -> plain.offset() > 0)
                 .with(Stripes.of(PEER, List.of(second.id, third.id), content.length));
 
         assertFailed(fetch(item), FetchException.Kind.CANCELLED, MIB);

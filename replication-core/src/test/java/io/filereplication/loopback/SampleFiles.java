@@ -8,9 +8,12 @@ import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
+import io.filereplication.disk.PartialFile;
+import io.filereplication.fetch.FetchItem;
 import java.nio.ByteBuffer;
 import java.time.Instant;
 import java.util.Random;
+import java.util.function.BooleanSupplier;
 
 /** Creates contents and their entries. */
 public final class SampleFiles {
@@ -39,5 +42,12 @@ public final class SampleFiles {
         Sha256 sha256 = digests(content).whole();
         return new FileEntry(
                 FilePath.of(path), sha256, content.length, origin, Instant.EPOCH, Attributes.NONE, lsn, lsn);
+    }
+
+    /** Returns an item that comes from one peer, and that nobody watches. */
+    public static FetchItem item(
+            FileEntry entry, PartialFile destination, PrefixHasher hasher, BooleanSupplier cancelled) {
+        return new FetchItem(
+                entry, destination, hasher, cancelled, null, entry::sizeBytes, bytes -> {}, sign -> {}, null);
     }
 }

@@ -291,7 +291,7 @@ public final class WireFuzz {
                 new PeerHealth(scheduler),
                 scheduler,
                 new Random(1))) {
-            FetchItem item = new FetchItem(
+            FetchItem item = SampleFiles.item(
                     entry, new MemoryPartialFile(entry, content, 0), SampleFiles.hasher(content, 0), () -> false);
             assertThat(fetcher.fetch(SERVER, List.of(item))).hasOnlyElementsOfType(FetchOutcome.Failed.class);
             assertThat(item.destination().length()).isZero();

@@ -54,6 +54,7 @@ class StatusOutputTest {
                         stranger.id(),
                         new MemberAnswer.Answered<>(stranger)),
                 Set.of(stranger.id()),
+                Set.of(),
                 100);
 
         assertThat(group.lag(here)).isZero();

@@ -9,6 +9,7 @@ import io.filereplication.status.MemberTransport;
 import io.filereplication.status.Members;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.StatusMessages;
+import io.filereplication.time.Callbacks;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -51,7 +52,8 @@ class GroupWatchTest {
                             return reply;
                         }
                     },
-                    Runnable::run),
+                    new Callbacks(Runnable::run),
+                    member -> false),
             id -> false,
             id -> Optional.of(Duration.ofSeconds(7)),
             nanos::get);

@@ -69,7 +69,7 @@ class StatusPageTest {
         }
         GroupWatch.Sample sample = new GroupWatch.Sample(
                 0,
-                new GroupOverview(all, strangers, -1),
+                new GroupOverview(all, strangers, Set.of(), -1),
                 Map.of(N3, Duration.ofSeconds(250)),
                 Map.of(N2, Map.of(N1, 5L << 20)));
         return new StatusPage(
