@@ -127,6 +127,7 @@ class OperationsIT {
         return around;
     }
 
+    /** Leaves out the full disk if this user cannot mount a file system. */
     @Test
     void everyIncidentIsRepairedByTheDocumentsCommands() throws Exception {
         List<String> shell = shellWithMounts();
@@ -246,12 +247,6 @@ class OperationsIT {
 
             assertThat(said).containsOnlyOnce("The disk is full").contains("give a shorter --keep");
         }
-    }
-
-    /** Is skipped if this user cannot mount a file system. The incident of the full disk is not tested then. */
-    @Test
-    void aDiskCanBeMadeFullHere() throws Exception {
-        assumeTrue(!shellWithMounts().isEmpty(), "a small file system can be mounted: root, or user namespaces");
     }
 
     /** Command prefix that allows private mounts. Empty if this user has no such right. */
