@@ -65,12 +65,6 @@ class ManifestClusterIT extends ManifestClusterFixture {
         return made;
     }
 
-    private Member startOutside() throws Exception {
-        Member fresh = cluster.add(kind);
-        fresh.start(RaftGroup.valueOf(cluster.id()));
-        return fresh;
-    }
-
     private int replaced(Member node) {
         return replacedBy.get(manifest(node)).get();
     }
@@ -197,17 +191,6 @@ class ManifestClusterIT extends ManifestClusterFixture {
     }
 
     @Test
-    void aNewPeerStartsFromASnapshot() throws Exception {
-        registerUntilPurged(writer(cluster.member(1)), "file-", cluster.running());
-        Member fresh = startOutside();
-
-        cluster.setMembers(cluster.members(), List.of());
-        awaitSameBySnapshot(cluster.member(1), fresh);
-        assertNothingWasAppliedBelowTheInstalledSnapshot(fresh);
-        assertThat(replaced(fresh)).isEqualTo(1);
-    }
-
-    @Test
     void aWipedNodeRejoinsUnderANewId() throws Exception {
         Member lost = cluster.followers().get(0);
         Member kept = next(lost);
@@ -215,10 +198,12 @@ class ManifestClusterIT extends ManifestClusterFixture {
         lost.stop();
         TestCluster.wipe(lost.directory());
 
-        Member fresh = startOutside();
+        Member fresh = cluster.add(kind);
+        fresh.start(RaftGroup.valueOf(cluster.id()));
         cluster.setMembers(cluster.running(), List.of());
         awaitSameBySnapshot(kept, fresh);
         assertNothingWasAppliedBelowTheInstalledSnapshot(fresh);
+        assertThat(replaced(fresh)).isEqualTo(1);
     }
 
     /** Without a leader, the writer repeats an entry until its outcome is known. The entry takes effect once. */
