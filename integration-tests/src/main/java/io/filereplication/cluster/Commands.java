@@ -337,6 +337,14 @@ public final class Commands implements AutoCloseable {
         throw new AssertionError(command + " has not ended within " + COMMAND_LIMIT);
     }
 
+    /** The ids of the members, according to the node {@code id}. */
+    public List<String> members(String id) throws IOException, InterruptedException {
+        Value members = on(id, "status", "--json").succeeds().json().get(0).get("members");
+        return members.getListValue().getValuesList().stream()
+                .map(member -> member.getStructValue().getFieldsOrThrow("id").getStringValue())
+                .toList();
+    }
+
     /**
      * Waits until {@code status --check} on this node succeeds. All members have then applied what was committed
      * before, but may still pull its files.

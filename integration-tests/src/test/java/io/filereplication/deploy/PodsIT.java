@@ -129,20 +129,6 @@ class PodsIT {
         return pod + "/raft/node";
     }
 
-    /** The ids of the members, as {@code pod} knows them. */
-    private static List<String> members(Commands commands, String pod) throws Exception {
-        return commands
-                .on(node(pod), "status", "--json")
-                .json()
-                .get(0)
-                .get("members")
-                .getListValue()
-                .getValuesList()
-                .stream()
-                .map(member -> member.getStructValue().getFieldsOrThrow("id").getStringValue())
-                .toList();
-    }
-
     @Test
     void podsFormAGroupAndFindTheirPlacesWhenTheyComeBackElsewhereOrWithoutTheirVolumes() throws Exception {
         try (Commands commands = new Commands(home)) {
@@ -189,7 +175,7 @@ class PodsIT {
             if (commands.on(node("files-0"), "put", source, path).code() == 0) {
                 paths.add(path);
             }
-            List<String> members = members(commands, "files-0");
+            List<String> members = commands.members(node("files-0"));
             // With four voters, the loss of one more disk would leave no majority.
             assertThat(members).hasSize(3);
             return !members.contains("files-1") && members.stream().anyMatch(id -> id.matches("files-1-[a-z0-9]{5}"));
@@ -207,7 +193,7 @@ class PodsIT {
         commands.stop("files-1");
         start(commands, "files-1", "127.0.1.2");
         awaitReady(commands, "files-1");
-        assertThat(members(commands, "files-1")).hasSize(3).doesNotContain("files-1");
+        assertThat(commands.members(node("files-1"))).hasSize(3).doesNotContain("files-1");
     }
 
     private void anotherPodJoinsWhenItHasTheSecret(Commands commands) throws Exception {
@@ -220,14 +206,14 @@ class PodsIT {
                 () -> commands.on(node("files-3"), "status", "--local")
                         .out()
                         .contains("cannot be reached, because it has another secret"));
-        assertThat(members(commands, "files-0")).hasSize(3);
+        assertThat(commands.members(node("files-0"))).hasSize(3);
 
         Path right = Files.copy(home.resolve("secret"), own.resolve("new"), StandardCopyOption.COPY_ATTRIBUTES);
         Files.move(right, own.resolve("secret"), StandardCopyOption.REPLACE_EXISTING);
         awaitReady(commands, "files-3");
         // A majority without files-0 may have added it.
         commands.await(
-                "files-0 knows files-3", () -> members(commands, "files-0").contains("files-3"));
-        assertThat(members(commands, "files-0")).hasSize(4);
+                "files-0 knows files-3", () -> commands.members(node("files-0")).contains("files-3"));
+        assertThat(commands.members(node("files-0"))).hasSize(4);
     }
 }

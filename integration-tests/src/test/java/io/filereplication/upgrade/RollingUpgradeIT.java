@@ -61,19 +61,19 @@ class RollingUpgradeIT {
             commands.awaitWell("n1");
             putOnEach("released");
             replaceTheDisk("n1");
-            List<String> members = members();
+            List<String> members = commands.members("n2");
 
             commands.use(present);
             for (String node : NODES) {
                 restart(node, "upgraded-" + node);
             }
-            assertThat(members()).containsExactlyInAnyOrderElementsOf(members);
+            assertThat(commands.members("n2")).containsExactlyInAnyOrderElementsOf(members);
 
             commands.use(released);
             for (String node : NODES) {
                 restart(node, "back-" + node);
             }
-            assertThat(members()).containsExactlyInAnyOrderElementsOf(members);
+            assertThat(commands.members("n2")).containsExactlyInAnyOrderElementsOf(members);
             for (String node : NODES) {
                 assertHasExactlyTheFiles(node);
             }
@@ -207,24 +207,9 @@ class RollingUpgradeIT {
         Trees.delete(commands.directory(node).resolve("raft"));
         Trees.delete(commands.directory(node).resolve("files"));
         start(node);
-        commands.await(node + " has a new id", () -> !members().contains(node));
+        commands.await(node + " has a new id", () -> !commands.members("n2").contains(node));
         commands.awaitWell(node);
-        assertThat(members()).hasSameSizeAs(NODES).anyMatch(id -> id.startsWith(node + "-"));
-    }
-
-    /** The ids of the members, according to n2. */
-    private List<String> members() throws Exception {
-        return commands
-                .on("n2", "status", "--json")
-                .succeeds()
-                .json()
-                .get(0)
-                .get("members")
-                .getListValue()
-                .getValuesList()
-                .stream()
-                .map(member -> member.getStructValue().getFieldsOrThrow("id").getStringValue())
-                .toList();
+        assertThat(commands.members("n2")).hasSameSizeAs(NODES).anyMatch(id -> id.startsWith(node + "-"));
     }
 
     /** Restarts a node with the jar in use. Meanwhile each other node puts a file, and deletes an older one. */
