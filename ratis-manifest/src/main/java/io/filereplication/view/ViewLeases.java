@@ -431,8 +431,8 @@ final class ViewLeases {
         }
     }
 
-    /** The caller holds the lock. */
     private Lease lease(Made newest) {
+        assert Thread.holdsLock(this);
         ViewLease lease = new ViewLease(newest);
         open.add(lease);
         return lease;

@@ -489,11 +489,9 @@ public final class Writer implements AutoCloseable {
                 : rejected(Reason.CLOSED, "Node " + self + " is closed, or has removed this group");
     }
 
-    /**
-     * Wakes the callers that wait for capacity, and starts a worker if there is something to send. Called with the lock
-     * held.
-     */
+    /** Wakes the callers that wait for capacity, and starts a worker if there is something to send. */
     private void wake() {
+        assert Thread.holdsLock(this);
         notifyAll();
         ByteString entry = session.toSend();
         boolean isNew = entry == null ? session.isOpen() && isDue && !waiting.isEmpty() : entry != sent;
