@@ -3,6 +3,7 @@ package io.filereplication;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
+import java.util.NavigableMap;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
@@ -192,6 +193,19 @@ public final class FilePath implements Comparable<FilePath> {
         child[utf8.length] = '/';
         child[utf8.length + 1] = ' ';
         return new FilePath(child);
+    }
+
+    /** Returns a view of the part of {@code map} whose paths lie below this one. */
+    @Internal
+    public <T> NavigableMap<FilePath, T> subtreeOf(NavigableMap<FilePath, T> map) {
+        return map.subMap(bound('/'), false, bound('/' + 1), false);
+    }
+
+    /** Appends one byte. The result is only compared, so it need not be a valid path. */
+    private FilePath bound(int last) {
+        byte[] longer = Arrays.copyOf(utf8, utf8.length + 1);
+        longer[utf8.length] = (byte) last;
+        return new FilePath(longer);
     }
 
     /** Returns true if the path begins with {@code prefix}. The prefix may end within a segment. */

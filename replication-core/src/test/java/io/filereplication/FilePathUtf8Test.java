@@ -5,6 +5,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
+import java.util.List;
+import java.util.NavigableMap;
+import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -55,5 +58,16 @@ class FilePathUtf8Test {
         assertThat(FilePath.of("a?").value()).isEqualTo("a?");
         assertThatThrownBy(() -> FilePath.of("a" + Character.MIN_HIGH_SURROGATE))
                 .isInstanceOf(InvalidFilePathException.class);
+    }
+
+    @Test
+    void aSubtreeHasExactlyThePathsBelow() {
+        NavigableMap<FilePath, String> map = new TreeMap<>();
+        for (String path : List.of("a", "a b", "a.", "a/ ", "a/b", "a/b/c", "a/\u00e4", "a0", "ab/c", "b")) {
+            map.put(FilePath.of(path), path);
+        }
+
+        assertThat(FilePath.of("a").subtreeOf(map).values()).containsExactly("a/ ", "a/b", "a/b/c", "a/\u00e4");
+        assertThat(FilePath.of("b").subtreeOf(map)).isEmpty();
     }
 }

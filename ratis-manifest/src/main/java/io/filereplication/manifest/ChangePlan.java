@@ -167,21 +167,12 @@ final class ChangePlan {
     }
 
     private boolean isDirectory(FilePath path) {
-        FilePath least = path.leastBelow();
-        if (least == null) {
-            return false;
-        }
-        FilePath below = entries.ceilingKey(least);
-        while (below != null && path.isAbove(below)) {
+        for (FilePath below : path.subtreeOf(entries).keySet()) {
             if (isFile(below)) {
                 return true;
             }
-            below = entries.higherKey(below);
         }
-        for (Edit edit : planned.tailMap(least, true).values()) {
-            if (!path.isAbove(edit.path())) {
-                return false;
-            }
+        for (Edit edit : path.subtreeOf(planned).values()) {
             if (edit.after() != null) {
                 return true;
             }

@@ -75,13 +75,7 @@ final class RecoveredManifest {
         for (FilePath above = path.parent(); above != null; above = above.parent()) {
             entries.remove(above);
         }
-        FilePath least = path.leastBelow();
-        if (least != null) {
-            NavigableMap<FilePath, FileEntry> below = entries.tailMap(least, true);
-            while (!below.isEmpty() && path.isAbove(below.firstKey())) {
-                below.pollFirstEntry();
-            }
-        }
+        path.subtreeOf(entries).clear();
         entries.put(path, entry);
     }
 

@@ -151,15 +151,7 @@ final class PendingChanges {
                         found.add(value);
                     }
                 }
-                FilePath below = path.leastBelow();
-                if (below != null) {
-                    for (Map.Entry<FilePath, T> each : map.tailMap(below, true).entrySet()) {
-                        if (!path.isAbove(each.getKey())) {
-                            break;
-                        }
-                        found.add(each.getValue());
-                    }
-                }
+                found.addAll(path.subtreeOf(map).values());
             }
             return found;
         }

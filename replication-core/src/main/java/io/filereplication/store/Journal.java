@@ -529,15 +529,7 @@ final class Journal implements AutoCloseable {
                 found.add(file);
             }
         }
-        FilePath first = path.leastBelow();
-        if (first != null) {
-            for (PublishedFile file : published.tailMap(first, true).values()) {
-                if (!path.isAbove(file.path())) {
-                    break;
-                }
-                found.add(file);
-            }
-        }
+        found.addAll(path.subtreeOf(published).values());
         return found;
     }
 
