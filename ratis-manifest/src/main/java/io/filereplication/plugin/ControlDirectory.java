@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.Reasons;
+import io.filereplication.membership.GroupKind;
 import io.filereplication.setup.RaftDirectories;
 import java.io.IOException;
 import java.io.InputStream;
@@ -131,6 +132,7 @@ final class ControlDirectory {
         RaftProperties ofServer = context.node().properties;
         Properties description = new Properties();
         description.setProperty("directory", directory.toRealPath().toString());
+        description.setProperty("kind", context.kind() == GroupKind.NODE ? "node" : "server");
         description.setProperty("node.id", context.self().value());
         description.setProperty("node.group", settings.group().getUuid().toString());
         description.setProperty(

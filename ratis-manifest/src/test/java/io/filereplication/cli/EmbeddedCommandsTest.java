@@ -7,6 +7,7 @@ import io.filereplication.disk.Trees;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.EmbeddedMember;
+import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.plugin.FileReplicationServer;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -27,8 +28,10 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
-/** The runbook's commands on the servers of an application. */
+/** The runbook's commands on the servers and nodes of an application. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
 @Tag("slow")
 class EmbeddedCommandsTest {
@@ -106,7 +109,7 @@ class EmbeddedCommandsTest {
         n1.builder(group).setProperties(ofFirst).build().close();
         assertThat(fr(n1, "member", "recover").succeeds().out()).contains("n1, n2", "files       2", "Nothing was");
         assertThat(fr(n1, "member", "recover", "--force").succeeds().out())
-                .contains("without the directory " + ofFiles);
+                .contains("without the directory " + ofFiles, "the application's groups must stay");
         start(n1, n1.builder(group));
         put(n1, "c");
         start(n2, n2.builder(group));
@@ -122,6 +125,29 @@ class EmbeddedCommandsTest {
             assertThat(fr(n2, "get", path, "-", "--wait", "1m").succeeds().out())
                     .isEqualTo(path);
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void theRecoveryOfANodeNamesNoGroupsOfAnApplication(boolean opensTheSocketItself) throws Exception {
+        EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
+        Map<String, String> settings =
+                Map.of("node.id", "n1", "node.peers", "n1=" + n1.peer().getAddress() + ":" + n1.dataPort());
+        Path control = opensTheSocketItself ? directory.resolve("control") : n1.data();
+        try (FileReplicationNode node =
+                FileReplicationNode.newBuilder().configure(n1.data(), settings).build()) {
+            node.start();
+            if (opensTheSocketItself) {
+                assertThat(node.group().openControlSocket(control)).isTrue();
+            }
+            put(n1, "a");
+        }
+
+        Said recovered = Said.run("", List.of("member", "recover", "--force", "--dir", control.toString()));
+
+        assertThat(recovered.succeeds().out())
+                .contains("let the others join without their Raft directories.")
+                .doesNotContain("application's groups");
     }
 
     @Test

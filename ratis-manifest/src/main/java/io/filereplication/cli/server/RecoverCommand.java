@@ -39,7 +39,7 @@ import picocli.CommandLine.Option;
         name = "recover",
         description = {
             "Turns a stopped member into a group of one, after the quorum was lost permanently. Without --force, only reports what the member has.",
-            "Give it the same options as 'fr node', or the --dir of an embedded server.",
+            "Give it the same options as 'fr node', or the --dir of a FileReplicationNode or an embedded server.",
             "If an embedded server has lost its log or never had a control socket, give --id, --peer,"
                     + " --files, --raft, and --group with the file group's id.",
             "Log entries after the known commit index take effect, because they may have been acknowledged."
@@ -62,7 +62,8 @@ public final class RecoverCommand implements Callable<Integer> {
     private static final int MAX_LISTED = 20;
 
     /**
-     * An embedded server leaves this file beside its control socket. The plugin's {@code ControlDirectory} writes it.
+     * An embedded server or node leaves this file beside its control socket. The plugin's {@code ControlDirectory}
+     * writes it.
      */
     private static final String DESCRIPTION = "control.properties";
 
@@ -91,13 +92,12 @@ public final class RecoverCommand implements Callable<Integer> {
         Path description = options.directory().resolve(DESCRIPTION);
         String id;
         RecoveryReport report;
-        String ofOthers;
+        String ofOthers = "their Raft directories";
         if (values.containsKey(NodeKeys.PEERS) || !Files.exists(description)) {
             NodeSettings settings =
                     ProcessSettings.of(options.directory(), values).node();
             id = settings.idAfterRecovery();
             report = recover(FileReplicationNode.newBuilder().configure(settings));
-            ofOthers = "their Raft directories";
         } else {
             Map<String, String> embedded = NodeProperties.read(description);
             Path written = Path.of(embedded.getOrDefault("directory", ""), DESCRIPTION);
@@ -109,8 +109,10 @@ public final class RecoverCommand implements Callable<Integer> {
             embedded.putAll(values);
             id = NodeKeys.value(embedded, NodeKeys.ID);
             report = recoverEmbedded(id, embedded);
-            ofOthers = "the directory " + embedded.get(NodeKeys.GROUP)
-                    + " in Ratis's storage. The directories of the application's groups must stay";
+            if (!"node".equals(embedded.get("kind"))) { // Release 0.8.0 wrote no kind, so its file may be a server's.
+                ofOthers = "the directory " + embedded.get(NodeKeys.GROUP)
+                        + " in Ratis's storage. The directories of the application's groups must stay";
+            }
         }
         if (output.json) {
             streams.result(json(id, report));
