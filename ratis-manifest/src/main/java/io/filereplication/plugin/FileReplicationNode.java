@@ -213,7 +213,23 @@ public final class FileReplicationNode implements AutoCloseable {
         return running.owned().toString();
     }
 
-    /** Collects and checks settings. Not thread-safe. */
+    /**
+     * Collects and checks settings. Not thread-safe. Describe the node in one of two ways, which cannot be combined:
+     *
+     * <ul>
+     *   <li><b>{@link #configure(Path, Map) configure}</b> takes a directory and the keys of {@code node.properties}.
+     *       Prefer this way, because all machines can have the same settings, {@code fr} can operate the node, and the
+     *       node can return by itself after a lost disk.
+     *   <li><b>Single calls</b> take the objects of Ratis. {@link #setPeer}, {@link #setGroup},
+     *       {@link #setStorageRoot}, {@link #setRaftDirectory} and {@link #setSecrets} are required.
+     *       {@link #setAddresses}, {@link #setJoining}, {@link #setClusterName} and {@link #setProperties} are
+     *       optional. Such a node always keeps its id, and {@code fr} reaches it only after
+     *       {@link ReplicatedGroup#openControlSocket}.
+     * </ul>
+     *
+     * <p><b>Both ways</b> accept {@link #setSecrets}, {@link #tlsFromSecret}, {@link #setParameters},
+     * {@link #setFilter}, {@link #setCopies}, {@link #setEvents} and {@link #setResolver}.
+     */
     public static final class Builder {
         private static final Logger LOG = LoggerFactory.getLogger(FileReplicationNode.class);
 
@@ -262,12 +278,11 @@ public final class FileReplicationNode implements AutoCloseable {
          * listens beyond loopback uses TLS from the secret. Keys that begin with {@code file.replication.} or
          * {@code raft.} work too. {@code node.http} and the keys of {@code node.s3} are rejected, because only
          * {@code fr node} opens those endpoints. The keys that Spring binds from a YAML list of members, or from an
-         * environment variable for a key with a dash, are accepted.
+         * environment variable for a key with a dash, are accepted. Write such a list in only one place, because Spring
+         * merges the lists of a map item by item.
          *
-         * <p>{@link #setSecrets} takes precedence over {@code node.secrets}. The other methods for which there is a key
-         * cannot be combined with this one: {@link #setPeer}, {@link #setGroup}, {@link #setAddresses},
-         * {@link #setJoining}, {@link #setStorageRoot}, {@link #setRaftDirectory}, {@link #setClusterName} and
-         * {@link #setProperties}.
+         * <p>{@link #setSecrets} takes precedence over {@code node.secrets}. The other {@linkplain Builder single
+         * calls} cannot be combined with this method.
          *
          * @param directory the base of relative paths
          * @param settings is copied; replaces the settings of an earlier call
@@ -289,10 +304,11 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         /**
-         * Sets this node's id and the addresses at which other members reach it: {@code address} for Raft and
-         * {@code dataStreamAddress} for files. The node also listens there, unless {@code raft.grpc.server.host} and
-         * {@code .port}, or {@code raft.netty.dataStream.host} and {@code .port}, name other addresses. If its host
-         * name resolves to loopback while another member is elsewhere, it listens on every interface, with TLS.
+         * Without {@code configure}: sets this node's id and the addresses at which other members reach it:
+         * {@code address} for Raft and {@code dataStreamAddress} for files. The node also listens there, unless
+         * {@code raft.grpc.server.host} and {@code .port}, or {@code raft.netty.dataStream.host} and {@code .port},
+         * name other addresses. If its host name resolves to loopback while another member is elsewhere, it listens on
+         * every interface, with TLS.
          *
          * <p>With the startup role {@code LISTENER}, the node joins as a listener: it gets every file, but does not
          * vote or count as a holder. Give it a group without members. A member keeps its role until it is removed.
@@ -303,8 +319,8 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         /**
-         * Sets the group and its first members. A node that joins an existing group gets the group without peers. Add
-         * it with {@link MemberChange#add} when it runs, or use {@link #setJoining}.
+         * Without {@code configure}: sets the group and its first members. A node that joins an existing group gets the
+         * group without peers. Add it with {@link MemberChange#add} when it runs, or use {@link #setJoining}.
          */
         public Builder setGroup(RaftGroup members) {
             group = Objects.requireNonNull(members, "group");
@@ -312,10 +328,10 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         /**
-         * Sets the addresses at which this node reaches the members. The default is the addresses in the given group.
-         * These addresses take precedence over those in the group's configuration, which date from the last change of
-         * members. The next change of members stores the new addresses. So if members have moved, start each node with
-         * the new addresses, and the group works again.
+         * Without {@code configure}: sets the addresses at which this node reaches the members. The default is the
+         * addresses in the given group. These addresses take precedence over those in the group's configuration, which
+         * date from the last change of members. The next change of members stores the new addresses. So if members have
+         * moved, start each node with the new addresses, and the group works again.
          */
         public Builder setAddresses(Collection<RaftPeer> members) {
             addresses = List.copyOf(members);
@@ -323,15 +339,15 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         /**
-         * Sets the directory for the files. It is created if it does not exist, and must not be inside the Raft
-         * directory.
+         * Without {@code configure}: sets the directory for the files. It is created if it does not exist, and must not
+         * be inside the Raft directory.
          */
         public Builder setStorageRoot(Path directory) {
             storageRoot = Objects.requireNonNull(directory, "storageRoot");
             return insteadOf(NodeKeys.FILES, "setStorageRoot");
         }
 
-        /** Sets the directory for the Raft log and snapshots. */
+        /** Without {@code configure}: sets the directory for the Raft log and snapshots. */
         public Builder setRaftDirectory(Path directory) {
             raftDirectory = Objects.requireNonNull(directory, "raftDirectory");
             return insteadOf(NodeKeys.RAFT, "setRaftDirectory");
@@ -354,13 +370,18 @@ public final class FileReplicationNode implements AutoCloseable {
             return this;
         }
 
-        /** Sets a name that distinguishes clusters with the same secret. Empty by default. */
+        /**
+         * Without {@code configure}: sets a name that distinguishes clusters with the same secret. Empty by default.
+         */
         public Builder setClusterName(String name) {
             clusterName = Objects.requireNonNull(name, "clusterName");
             return insteadOf(NodeKeys.CLUSTER, "setClusterName");
         }
 
-        /** Sets the settings of Ratis and of {@link FileReplicationConfigKeys}. {@link #build()} copies them. */
+        /**
+         * Without {@code configure}: sets the settings of Ratis and of {@link FileReplicationConfigKeys}.
+         * {@link #build()} copies them.
+         */
         public Builder setProperties(RaftProperties settings) {
             properties = Objects.requireNonNull(settings, "properties");
             return insteadOf("its keys", "setProperties");
@@ -403,11 +424,11 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         /**
-         * Lets this node join a group that exists already. The node sends join requests to the listed members, which
-         * add it if it proves the secret. If {@link #setGroup} has members, they bootstrap the group only after each of
-         * them has replied that it has no group yet. A node that was removed joins again at its next start. A node that
-         * has lost its log keeps its id and stays outside, unless {@link #configure} has chosen the id. Default: an
-         * operator or a program adds the node.
+         * Without {@code configure}: lets this node join a group that exists already. The node sends join requests to
+         * the listed members, which add it if it proves the secret. If {@link #setGroup} has members, they bootstrap
+         * the group only after each of them has replied that it has no group yet. A node that was removed joins again
+         * at its next start. A node that has lost its log keeps its id and stays outside, unless {@link #configure} has
+         * chosen the id. Default: an operator or a program adds the node.
          *
          * <p>To join, a node may replace its Ratis server once it has heard from the members. Its
          * {@link FileReplicationNode#files()}, {@link FileReplicationNode#group()}, followed views, listeners, metrics,

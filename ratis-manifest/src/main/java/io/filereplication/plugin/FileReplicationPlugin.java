@@ -266,6 +266,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * ({@code GroupManagementApi.add}), because the server then gets the state machine from the registry. Serving and
      * pulling begin when the server has loaded the group.
      *
+     * <p>Add a new group to the plugin first, and then to the server.
+     *
      * <p>When the server removes the group, serving and pulling end, requests of peers are rejected, and the group's
      * storage is closed. Its files stay on disk.
      *
@@ -579,7 +581,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
          * <p>If the application switches that setting off itself, each state machine that implements
          * {@code notifyInstallSnapshotFromLeader} keeps its own transfer, and the plugin logs a warning. The file
          * groups of such an application do not need this call: the plugin always ships their snapshots if the setting
-         * is off.
+         * is off. To replace your own transfer with the plugin's, remove your setting, but only if the files of
+         * {@code getLatestSnapshot()} are your complete state.
          *
          * <p><b>Files:</b> the plugin looks for a relative path in the snapshot directory, and in a subdirectory that
          * is named after the term and the index, such as {@code 3_120}. If both have the files, it logs this and does

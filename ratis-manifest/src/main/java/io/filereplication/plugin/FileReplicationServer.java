@@ -39,7 +39,11 @@ import org.jspecify.annotations.Nullable;
  * files until the file group has removed this server, or until all last known members reply that they lack your group.
  * The files and their manifest then stay on the disk until you call {@link #deleteFiles}. They return if you add the
  * group to its last members again. Any other group with the same id begins without files. A server that still has the
- * earlier ones renames their storage root and their log, and reports {@code earlier_files}.
+ * earlier ones renames their storage root and their log, and reports {@code earlier_files}. Mount the storage roots
+ * before you add a group again, because it begins empty without them.
+ *
+ * <p>The files of a new group wait for all its voters. A majority must not bootstrap alone: if one of those servers
+ * then lost its disk, it could bootstrap a second history with the absent voter.
  *
  * <p>Thread-safe.
  */

@@ -50,6 +50,21 @@ import org.jspecify.annotations.Nullable;
  * One group on this node: its files, readiness, statistics, and the actions of operators. Usable until the group is
  * removed or the plugin is closed. Bandwidth limits apply to all groups together and are set at the plugin.
  *
+ * <p><b>Everyday methods</b> work for every group:
+ *
+ * <ul>
+ *   <li>Files: {@link #files}, and {@link #manifest} to learn of a change before its files arrive.
+ *   <li>Probes: {@link #fullyCaughtUp} for readiness, and {@link #raftProblem} for liveness.
+ *   <li>Status: {@link #members}, {@link #pullStats} and {@link #serveStats}.
+ *   <li>Maintenance: {@link #drain}, {@link #pausePulling}, {@link #pauseServing}, {@link #changeMembers} and
+ *       {@link #enableNewestFormat}.
+ * </ul>
+ *
+ * <p><b>Files beside a group of your own server</b> also have {@link #awaitRemoved} and {@link #allowBootstrap}.
+ *
+ * <p><b>Only a {@linkplain GroupSettings#withManifest manifest inside your state machine}</b> needs {@link #answer},
+ * {@link #logFailed} and {@link #forceFirstEntry}.
+ *
  * <p>Thread-safe. Only {@link #awaitRemoved}, {@link #endRound}, {@link #enableNewestFormat},
  * {@link #openControlSocket} and {@link #drain} block.
  */
@@ -121,36 +136,6 @@ public final class ReplicatedGroup {
      */
     public Manifest manifest() {
         return parts.manifest;
-    }
-
-    /**
-     * Handles a request that another member has sent as a stale read. If the application's own state machine contains
-     * the manifest, that state machine passes the message of each stale read here. Returns nothing if the message is a
-     * query of the application itself. Never blocks.
-     */
-    public Optional<ByteString> answer(ByteString request) {
-        return parts.requests.handle(request);
-    }
-
-    /**
-     * Reports that this node can no longer write its Raft log. This lasts until a restart. If the application's own
-     * state machine contains the manifest, it calls this method from {@code notifyLogFailed}. Never blocks.
-     */
-    public void logFailed(Throwable cause) {
-        parts.raft.ratis.logFailed(cause);
-    }
-
-    /**
-     * Lets a manifest inside your state machine write its first log entry, although some members have not confirmed
-     * that they have a manifest. <b>A member without one gets that entry as one of yours.</b> One call on any member is
-     * enough. Never blocks.
-     *
-     * <p>Without this call, every voter and listener must confirm. In a new group, whose log had none of your entries
-     * when its leader was elected, a majority is enough. Force the entry only if the missing members will never run the
-     * old build again. You also need this call if your state machine does not pass stale reads to {@link #answer}.
-     */
-    public void forceFirstEntry() {
-        parts.raft.participation.forceFirstEntry();
     }
 
     GroupParts parts() {
@@ -503,6 +488,38 @@ public final class ReplicatedGroup {
         return ControlDirectory.open(directory, this, target.context, owner)
                 .filter(target::closeFirst)
                 .isPresent();
+    }
+
+    // The methods for a manifest inside the application's state machine.
+
+    /**
+     * Only for a manifest inside your state machine: handles a request that another member has sent as a stale read.
+     * Your state machine passes the message of each stale read here. Returns nothing if the message is a query of the
+     * application itself. Never blocks.
+     */
+    public Optional<ByteString> answer(ByteString request) {
+        return parts.requests.handle(request);
+    }
+
+    /**
+     * Only for a manifest inside your state machine: reports that this node can no longer write its Raft log. This
+     * lasts until a restart. Your state machine calls this method from {@code notifyLogFailed}. Never blocks.
+     */
+    public void logFailed(Throwable cause) {
+        parts.raft.ratis.logFailed(cause);
+    }
+
+    /**
+     * Only for a manifest inside your state machine: lets the manifest write its first log entry, although some members
+     * have not confirmed that they have a manifest. <b>A member without one gets that entry as one of yours.</b> One
+     * call on any member is enough. Never blocks.
+     *
+     * <p>Without this call, every voter and listener must confirm. In a new group, whose log had none of your entries
+     * when its leader was elected, a majority is enough. Force the entry only if the missing members will never run the
+     * old build again. You also need this call if your state machine does not pass stale reads to {@link #answer}.
+     */
+    public void forceFirstEntry() {
+        parts.raft.participation.forceFirstEntry();
     }
 
     @Override
