@@ -169,8 +169,9 @@ public interface FileReplicationConfigKeys {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".pull";
 
         /**
-         * The maximum number of workers that fetch large files (over 1 MiB). Small files have the same limit. Both
-         * share a pool with one extra worker, so that neither can block the other.
+         * The maximum number of workers that fetch large files (over 1 MiB). Small files have the same limit.
+         *
+         * <p>Both share a pool with one extra worker, so that neither can block the other.
          */
         String WORKERS_KEY = PREFIX + ".workers";
 
@@ -199,9 +200,10 @@ public interface FileReplicationConfigKeys {
         }
 
         /**
-         * The number of small files that may wait for a worker. The same limit applies to large files. In addition, 16
-         * times as many files may wait for a retry, and 64 times as many new files for their relay. A catch-up scan
+         * The number of small files that may wait for a worker. The same limit applies to large files. A catch-up scan
          * finds the rest. From 1 to 1048576.
+         *
+         * <p>In addition, 16 times as many files may wait for a retry, and 64 times as many new files for their relay.
          */
         String QUEUE_SIZE_KEY = PREFIX + ".queue.size";
 
@@ -265,9 +267,11 @@ public interface FileReplicationConfigKeys {
         }
 
         /**
-         * Timeout for a peer's first response, including the time to connect. On a fast link, a fetch also fails if a
-         * connected peer is silent for a fifth of this time, but not before 3 s. From 2s to 10min, and at most the
+         * Timeout for a peer's first response, including the time to connect. From 2s to 10min, and at most the
          * progress timeout.
+         *
+         * <p>On a fast link, a fetch also fails if a connected peer is silent for a fifth of this time, but not before
+         * 3 s.
          */
         String RESPONSE_TIMEOUT_KEY = PREFIX + ".response.timeout";
 
@@ -403,9 +407,10 @@ public interface FileReplicationConfigKeys {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".serve";
 
         /**
-         * The maximum number of responses that this node sends at once, to all peers of all groups. One peer gets at
-         * most two thirds of them. The node has one thread for each response, the same number for rejections (at least
-         * 20), and 30 additional threads.
+         * The maximum number of responses that this node sends at once, to all peers of all groups.
+         *
+         * <p>One peer gets at most two thirds of them. The node has one thread for each response, the same number for
+         * rejections (at least 20), and 30 additional threads.
          */
         String TRANSFERS_KEY = PREFIX + ".transfers";
 
