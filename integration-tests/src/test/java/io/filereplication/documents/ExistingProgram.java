@@ -67,14 +67,16 @@ final class ExistingProgram implements AutoCloseable {
         Files.setPosixFilePermissions(secret, PosixFilePermissions.fromString("rw-------"));
     }
 
-    /** The first snippet of the two pages about embedding that contains {@code words}. */
+    /** The first snippet of the pages about embedding that contains {@code words}. */
     static Documents.Block snippet(String words) throws IOException {
-        return Stream.concat(
-                        Documents.blocks(Documents.root().resolve("docs/embedding.md"), "java").stream(),
-                        Documents.blocks(Documents.root().resolve("docs/advanced-embedding.md"), "java").stream())
-                .filter(block -> block.text().contains(words))
-                .findFirst()
-                .orElseThrow();
+        for (String page : List.of("docs/embedding.md", "docs/files.md", "docs/advanced-embedding.md")) {
+            for (Documents.Block block : Documents.blocks(Documents.root().resolve(page), "java")) {
+                if (block.text().contains(words)) {
+                    return block;
+                }
+            }
+        }
+        throw new IllegalArgumentException("No snippet contains " + words);
     }
 
     /** Starts the program with the README's snippet. */

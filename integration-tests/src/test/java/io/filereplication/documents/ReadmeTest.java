@@ -1,6 +1,7 @@
 package io.filereplication.documents;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.contentOf;
 
 import io.filereplication.pull.PullerStats;
 import io.filereplication.serve.ServeStats;
@@ -19,6 +20,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks the documents against the code: commands, Java snippets, settings, statistics, links and names of tests. */
@@ -178,6 +180,31 @@ class ReadmeTest {
         }
 
         assertThat(broken).isEmpty();
+    }
+
+    /** Users have links to these sections, which have moved. */
+    @ParameterizedTest
+    @CsvSource({
+        "embedding.md, write-files, files.md",
+        "embedding.md, replace-a-whole-set-of-files, files.md",
+        "embedding.md, read-files, files.md",
+        "embedding.md, unit-tests, files.md",
+        "node.md, a-node-beside-your-server, advanced-embedding.md"
+    })
+    void theAnchorOfAMovedSectionIsFollowedByALinkToItsPage(String from, String anchor, String to) throws Exception {
+        assertThat(Documents.read("docs/" + from))
+                .containsPattern("<a id=\"" + anchor + "\">[^\\]]*\\]\\(" + Pattern.quote(to));
+        assertThat(anchors(Documents.root().resolve("docs/" + to))).contains(anchor);
+    }
+
+    @Test
+    void theManualDoesNotSendUsersToTheEdgeCases() throws Exception {
+        Path manual = Documents.root().resolve("docs");
+
+        assertThat(Documents.all())
+                .filteredOn(page -> page.startsWith(manual) && !page.startsWith(manual.resolve("internals")))
+                .isNotEmpty()
+                .noneMatch(page -> contentOf(page.toFile()).contains("edge-cases.md"));
     }
 
     private static List<String> anchors(Path document) throws IOException {

@@ -23,7 +23,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Runs the recipe "Replace a whole set of files" of docs/embedding.md with concurrent writers. */
+/** Runs the recipe "Replace a whole set of files" of docs/files.md with concurrent writers. */
 @Tag("slow")
 class ReplacementIT {
     @TempDir

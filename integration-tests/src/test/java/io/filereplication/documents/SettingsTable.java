@@ -16,7 +16,7 @@ import org.apache.ratis.util.SizeInBytes;
 
 /**
  * Generates the table of settings in docs/reference.md from {@link FileReplicationConfigKeys}. Names and defaults come
- * from reflection, order and descriptions from the source file.
+ * from reflection, order and descriptions from the source file. A description is the first paragraph of the Javadoc.
  */
 final class SettingsTable {
     private static final String SOURCE =
@@ -53,8 +53,10 @@ final class SettingsTable {
             if (found.group(3) != null) {
                 prefix = found.group(3) + ".";
             } else {
-                String meaning =
-                        found.group(1).replaceAll("\\s*\\n\\s*\\*?\\s*", " ").strip();
+                String meaning = found.group(1)
+                        .split("<p>", 2)[0]
+                        .replaceAll("\\s*\\n[\\s*]*", " ")
+                        .strip();
                 meanings.put(prefix + found.group(2), meaning);
             }
         }
