@@ -1,13 +1,20 @@
 package io.filereplication.benchmark;
 
 import java.util.EnumSet;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Set;
 import java.util.stream.Stream;
 
-/** Reads the system properties that select rows and sizes. Maven passes an unset property as an empty one. */
+/**
+ * Reads the system properties that select rows and sizes, and prints each one, so that a run shows its options. Maven
+ * passes an unset property as an empty one.
+ */
 final class BenchmarkProperties {
+    /** Some options are read once for each network. */
+    private static final Set<String> PRINTED = new HashSet<>();
+
     private BenchmarkProperties() {}
 
     static String name(Enum<?> value) {
@@ -17,12 +24,13 @@ final class BenchmarkProperties {
     /** The constants that the property {@code key} lists, or all if it is empty. */
     static <E extends Enum<E>> Set<E> selected(String key, Class<E> type) {
         String value = System.getProperty(key, "");
-        if (value.isEmpty() || value.equals("all")) {
-            return EnumSet.allOf(type);
-        }
         List<String> names = Stream.of(type.getEnumConstants())
                 .map(BenchmarkProperties::name)
                 .toList();
+        print(key, value + " (some of " + String.join(",", names) + ")");
+        if (value.isEmpty() || value.equals("all")) {
+            return EnumSet.allOf(type);
+        }
         Set<E> selected = EnumSet.noneOf(type);
         for (String word : value.split(",", -1)) {
             if (!names.contains(word)) {
@@ -35,8 +43,7 @@ final class BenchmarkProperties {
     }
 
     static int number(String key, int otherwise, int max) {
-        String value = System.getProperty(key, "");
-        return value.isEmpty() ? otherwise : number(key, value, 1, max);
+        return number(key, property(key, Integer.toString(otherwise)), 1, max);
     }
 
     /** The distinct numbers that the property {@code key} lists, or those of {@code otherwise} if it is empty. */
@@ -56,8 +63,17 @@ final class BenchmarkProperties {
     }
 
     static String property(String key, String otherwise) {
-        String value = System.getProperty(key, "");
-        return value.isEmpty() ? otherwise : value;
+        String given = System.getProperty(key, "");
+        String value = given.isEmpty() ? otherwise : given;
+        print(key, value);
+        return value;
+    }
+
+    private static void print(String key, String value) {
+        String line = "option " + key + "=" + value;
+        if (PRINTED.add(line)) {
+            System.out.println(line);
+        }
     }
 
     static Stream<String> words(String key, String otherwise) {

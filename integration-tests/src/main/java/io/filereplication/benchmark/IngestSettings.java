@@ -10,7 +10,7 @@ import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** The system properties {@code ingest.*}, which docs/internals/benchmarks.md explains, for the rows of one network. */
+/** The system properties {@code ingest.*} for the rows of one network. */
 record IngestSettings(
         Network network,
         List<Row> rows,

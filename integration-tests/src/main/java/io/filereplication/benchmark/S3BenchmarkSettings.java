@@ -7,7 +7,7 @@ import java.time.Duration;
 import java.util.Set;
 
 /**
- * The selection and sizes of {@link S3Benchmark}, from the system properties that docs/internals/benchmarks.md lists.
+ * The selection and sizes of {@link S3Benchmark}, from the system properties {@code s3.*}.
  *
  * @param turns how often each store runs
  * @param time the length of a measurement with many requests

@@ -16,6 +16,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 /** Checks the parts of the build that repeat a list from another file. */
 class BuildTest {
     private static final String PROPERTY = "([a-z0-9]+(?:\\.[a-z0-9-]+)+)";
+    /** A benchmark prints the options that it reads with these methods, so the documents name only some of them. */
+    private static final String PRINTED_OPTION = "\\b(?:numbers?|rows|seconds|selected)\\(\\s*\"" + PROPERTY + "\"";
 
     /** Maven passes all properties to tests, but a profile that starts a program must list each one. */
     @ParameterizedTest
@@ -27,8 +29,10 @@ class BuildTest {
     void everyDocumentedPropertyReachesTheProgramThatReadsIt(String module, String sources) throws IOException {
         String documents =
                 Documents.read("docs/internals/campaigns.md") + Documents.read("docs/internals/benchmarks.md");
-        List<String> properties = propertiesIn(Documents.root().resolve(module).resolve(sources));
+        Path directory = Documents.root().resolve(module).resolve(sources);
+        List<String> properties = findIn(directory, "\"" + PROPERTY + "\"");
         properties.retainAll(find("(?:-D|`)" + PROPERTY, documents));
+        properties.addAll(findIn(directory, PRINTED_OPTION));
         String pom = Documents.read(module + "/pom.xml");
 
         assertThat(properties)
@@ -64,12 +68,11 @@ class BuildTest {
                 .endsWith(" verify");
     }
 
-    /** Returns the string literals that look like the name of a property. */
-    private static List<String> propertiesIn(Path directory) throws IOException {
+    private static List<String> findIn(Path directory, String regex) throws IOException {
         List<String> properties = new ArrayList<>();
         try (Stream<Path> files = Files.walk(directory)) {
             for (Path source : files.filter(BuildTest::isPartOfProgram).toList()) {
-                properties.addAll(find("\"" + PROPERTY + "\"", Files.readString(source)));
+                properties.addAll(find(regex, Files.readString(source)));
             }
         }
         return properties;
