@@ -22,14 +22,15 @@ import org.junit.jupiter.api.io.TempDir;
 /** The table "Interceptors and reflection" tells an adopter what acts on the program's own groups. */
 @Tag("slow")
 class HostChangesTest {
-    private static final Pattern INTERCEPTOR_ROW = Pattern.compile("(?m)^\\| interceptor `(\\w+)` \\|.+\\|.+\\|$");
+    private static final Pattern TABLE = Pattern.compile("(?m)^\\| groups \\| interceptors \\|\\R(?:\\|.*\\R)+");
+    private static final Pattern CLASS_NAME = Pattern.compile("`([A-Z]\\w+)`");
 
     @Test
     void theTableHasExactlyTheInstalledInterceptors(@TempDir Path directory) throws Exception {
-        List<String> documented = INTERCEPTOR_ROW
-                .matcher(Files.readString(Path.of("../docs/internals/ratis.md")))
+        List<String> documented = TABLE.matcher(Files.readString(Path.of("../docs/internals/ratis.md")))
                 .results()
-                .map(row -> row.group(1))
+                .flatMap(table -> CLASS_NAME.matcher(table.group()).results())
+                .map(name -> name.group(1))
                 .toList();
         EmbeddedMember member = EmbeddedMember.of("n1", directory);
         Parameters parameters = new Parameters();
