@@ -121,8 +121,6 @@ public interface LocalGroup {
     /** Adds the file group to the server. Waits for the thread of Ratis that also calls the application's registry. */
     void start(Step.Start start) throws IOException;
 
-    void resumeElections() throws IOException;
-
     /** Takes the file group off the server, closes the parts, and sets the log aside. */
     void close() throws IOException;
 

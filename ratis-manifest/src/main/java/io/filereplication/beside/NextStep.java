@@ -48,9 +48,6 @@ final class NextStep {
         if (facts.kind() == LocalGroup.Kind.MANAGED && !facts.record().ownsFiles()) {
             return new Step.Open();
         }
-        if (facts.local().isPaused() && files.index() >= 0) {
-            return new Step.ResumeElections();
-        }
         boolean lacksHistory = files.index() < 0 || facts.record().history() == null;
         Step step = lacksHistory && files.phase() != Replica.Phase.STARTING
                 ? GroupArrival.beforeFirstCommit(facts, files)

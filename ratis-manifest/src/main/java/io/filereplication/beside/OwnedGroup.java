@@ -339,11 +339,7 @@ final class OwnedGroup {
                     ? stored
                     : withHistory(target, store(stored, stored.in(GroupRecord.State.UNUSED)));
         }
-        if (step instanceof Step.Open) {
-            return open(target, stored);
-        }
-        target.resumeElections();
-        return stored;
+        return open(target, stored);
     }
 
     private static GroupRecord open(LocalGroup target, GroupRecord stored) throws IOException {

@@ -85,8 +85,6 @@ public sealed interface Step {
      */
     record Start(List<RaftPeer> members, boolean isEstablished) implements Step {}
 
-    record ResumeElections() implements Step {}
-
     /** Stops serving the files, and deletes nothing. */
     record Release() implements Step {}
 

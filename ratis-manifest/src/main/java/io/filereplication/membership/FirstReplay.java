@@ -2,7 +2,7 @@ package io.filereplication.membership;
 
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.manifest.RaftDirectory;
-import io.filereplication.workaround.PrivateAccess;
+import io.filereplication.workaround.ElectionPause;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -22,6 +22,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Thread-safe. Ratis's lock of the group is taken before the lock of this object.
  */
 final class FirstReplay {
+    private final ElectionPause pause;
     /** Null before and after the replay. */
     private volatile RaftServer.@Nullable Division replaying;
 
@@ -34,14 +35,21 @@ final class FirstReplay {
      */
     private record Target(long term, long index) {}
 
-    /** Call this before Ratis opens the log. Blocks. */
-    void start(RaftServer.Division division) throws IOException {
+    FirstReplay(ElectionPause pause) {
+        this.pause = pause;
+    }
+
+    /** Call this before Ratis opens the log. Blocks. {@link #check} explains {@code isEstablished}. */
+    void start(RaftServer.Division division, boolean isEstablished) throws IOException {
         Path directory = division.getRaftStorage().getStorageDir().getRoot().toPath();
         boolean isEmpty = division.getRaftConf().getLogEntryIndex() < 0
                 && RaftDirectory.examine(directory, division.getRaftServer().getProperties())
                         .isEmpty();
-        if ((isEmpty || Files.exists(marker(division))) && PrivateAccess.setElectionsPaused(division, !isEmpty)) {
+        if ((isEmpty || Files.exists(marker(division))) && ElectionPause.isAvailable()) {
             replaying = division;
+            if (!isEmpty || isEstablished) {
+                pause();
+            }
             DurableFiles.LOCAL.create(marker(division));
             String stored = Files.readString(marker(division), StandardCharsets.ISO_8859_1);
             if (stored.matches("[0-9]{1,18}")) {
@@ -92,13 +100,13 @@ final class FirstReplay {
         synchronized (this) {
             RaftServer.Division division = replaying;
             if (division != null) {
-                var unused = PrivateAccess.setElectionsPaused(division, true);
+                pause.add(ElectionPause.Reason.REPLAY, division);
             }
         }
     }
 
     /**
-     * Resumes the elections if that is safe, and ends the replay once the log has caught up. Blocks.
+     * Ends its pause if that is safe, and ends the replay once the log has caught up. Blocks.
      *
      * @param isEstablished true if other members have the log, so that this node must not campaign without an entry
      * @return true if the pause keeps this node from electing itself now
@@ -134,9 +142,8 @@ final class FirstReplay {
                     replaying = null;
                 }
             }
-            if (!log.startingVoter.isPaused()
-                    && (!isActive() || division.getInfo().isCandidate())) {
-                var unused = PrivateAccess.setElectionsPaused(division, false);
+            if (!isActive() || division.getInfo().isCandidate()) {
+                pause.remove(ElectionPause.Reason.REPLAY, division);
             }
         }
         if (!isActive() && Files.deleteIfExists(marker(division))) {

@@ -9,6 +9,7 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Session;
 import io.filereplication.status.MemberLog;
 import io.filereplication.status.MemberLog.Commit;
+import io.filereplication.workaround.ElectionPause;
 import io.filereplication.workaround.StartingVoterFix;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -40,8 +41,7 @@ final class LocalLog {
     private static final TermIndex NO_ENTRY = TermIndex.valueOf(0, RaftLog.INVALID_LOG_INDEX);
 
     private final NodeId self;
-    private final RaftServer.Division division;
-    final StartingVoterFix startingVoter;
+    final RaftServer.Division division;
     private final RaftLog log;
     private final Manifest manifest;
     /** Caches a positive result of {@link #hadApplicationData}, which may read the disk. */
@@ -50,7 +50,6 @@ final class LocalLog {
     private LocalLog(NodeId self, RaftServer.Division division, Manifest manifest) {
         this.self = self;
         this.division = division;
-        this.startingVoter = new StartingVoterFix(division);
         this.log = division.getRaftLog();
         this.manifest = manifest;
     }
@@ -250,9 +249,9 @@ final class LocalLog {
      *
      * @param candidate the last entry of a member whose configuration has this node as a voter
      */
-    void prepareVoteFor(TermIndex candidate) {
+    void prepareVoteFor(TermIndex candidate, ElectionPause pause) {
         if (!isEmpty() && (members().contains(self) || candidate.compareTo(lastEntry()) >= 0)) {
-            startingVoter.beforeVote();
+            StartingVoterFix.beforeVote(division, pause);
         }
     }
 

@@ -19,7 +19,8 @@ import io.filereplication.status.MemberLog.Commit;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.SerialExecutor;
-import io.filereplication.workaround.PrivateAccess;
+import io.filereplication.workaround.ElectionPause;
+import io.filereplication.workaround.StartingVoterFix;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -87,7 +88,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private final AtomicBoolean hasClaimedLog = new AtomicBoolean();
     private final Runnable recordSoon;
     private final Runnable syncSoon;
-    private final FirstReplay replay = new FirstReplay();
+    private final ElectionPause pause = new ElectionPause();
+    private final FirstReplay replay = new FirstReplay(pause);
     private final Runnable checkPausesSoon;
 
     /**
@@ -447,7 +449,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
                     rpc.from() + " must not lead: it may have lost log entries, or cannot write or send them");
         }
         if (groupKind.isFileGroup() && log != null && progress != null) {
-            log.prepareVoteFor(progress);
+            log.prepareVoteFor(progress, pause);
         }
         return Optional.empty();
     }
@@ -469,7 +471,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     /** Call this while Ratis initializes the state machine of a file group. Blocks. */
     public void beforeLogOpens(RaftServer.Division division) {
         try {
-            replay.start(division);
+            replay.start(division, host.isEstablished().getAsBoolean());
         } catch (IOException e) {
             host.log().failure(LOG, "cannot record that its log is incomplete: {}", Reasons.of(e));
         }
@@ -481,17 +483,11 @@ public final class Participation implements ManifestListener, AutoCloseable {
      */
     public void stayOut(RaftServer.Division division, Problem reason) {
         state = new Unopened(self, witness, null, new Standing(Kind.LOST, reason));
-        var unused = PrivateAccess.setElectionsPaused(division, true);
+        pause.add(ElectionPause.Reason.FOREIGN_LOG, division);
     }
 
     public boolean isReplaying() {
         return replay.isActive();
-    }
-
-    /** Returns true while only this object may resume the elections. */
-    public boolean controlsElections() {
-        LocalLog log = state.log();
-        return replay.isActive() || (log != null && log.startingVoter.isPaused());
     }
 
     private void checkPauses() {
@@ -499,7 +495,6 @@ public final class Participation implements ManifestListener, AutoCloseable {
         if (log == null) {
             return;
         }
-        log.startingVoter.resumeIfVoter(replay.isActive());
         try {
             if (replay.check(log, host.isEstablished().getAsBoolean())) {
                 host.log()
@@ -509,6 +504,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
                                         + " members. If they are permanently lost, recover this node; the files that"
                                         + " this node has not received are then lost");
             }
+            // The replay comes first, because the configuration that makes this node a voter may be an outdated one.
+            StartingVoterFix.resumeIfVoter(log.division, pause);
         } catch (IOException e) {
             host.log().failure(LOG, "cannot record that its log has caught up: {}", Reasons.of(e));
         }
@@ -586,7 +583,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     /** Records the log's position soon. Does no I/O, so the apply thread may call this. */
     void logChanged() {
         recordSoon.run();
-        if (controlsElections()) {
+        if (replay.isActive() || pause.has(ElectionPause.Reason.NOT_A_VOTER)) {
             checkPausesSoon.run();
         }
     }

@@ -29,7 +29,6 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
-import org.apache.ratis.protocol.LeaderElectionManagementRequest;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -45,7 +44,7 @@ import org.slf4j.LoggerFactory;
  * The part of an open file group that concerns the application's group beside it. It adds the file group to the server
  * when {@link GroupOwner} says so, and passes the owner's findings to the other parts and to the API.
  *
- * <p>Thread-safe. Only {@link #start}, {@link #resumeElections}, {@link #followed} and {@link #awaitRemoved} block.
+ * <p>Thread-safe. Only {@link #start}, {@link #followed} and {@link #awaitRemoved} block.
  */
 final class GroupBeside {
     private static final Logger LOG = LoggerFactory.getLogger(GroupBeside.class);
@@ -63,7 +62,6 @@ final class GroupBeside {
 
     private final GroupRemoval removal;
     private volatile Optional<Problem> failure = Optional.empty();
-    private volatile boolean isPaused;
     private volatile boolean isEstablished;
 
     GroupBeside(HostedGroup hosted, GroupContext context, BooleanSupplier wasServed) {
@@ -96,8 +94,11 @@ final class GroupBeside {
         return isBeingRemoved ? LocalGroup.Parts.REMOVING : LocalGroup.Parts.OPEN;
     }
 
-    boolean isPaused() {
-        return isPaused;
+    /** Returns true while this voter stays out of the elections because it has no entry of the other members' log. */
+    boolean isPaused(RaftServer.Division files) {
+        return isEstablished
+                && files.getRaftConf().getLogEntryIndex() < 0
+                && files.getRaftConf().getPeer(files.getId()) != null;
     }
 
     /** See {@link LocalGroup#start}. */
@@ -109,13 +110,10 @@ final class GroupBeside {
         directories.createBeside(hosted.id());
         try {
             RaftGroup group = RaftGroup.valueOf(id, withAddresses(start.members()));
-            requireSuccess(server.groupManagement(GroupManagementRequest.newAdd(
-                    ClientId.randomId(), server.getId(), CallId.getAndIncrement(), group, false)));
-            if (start.isEstablished() && server.getDivision(id).getRaftConf().getPeer(server.getId()) != null) {
-                // The only voter needs no vote to begin a second history.
-                requireSuccess(server.leaderElectionManagement(LeaderElectionManagementRequest.newPause(
-                        ClientId.randomId(), server.getId(), id, CallId.getAndIncrement())));
-                isPaused = true;
+            RaftClientReply reply = server.groupManagement(GroupManagementRequest.newAdd(
+                    ClientId.randomId(), server.getId(), CallId.getAndIncrement(), group, false));
+            if (!reply.isSuccess()) {
+                throw new IOException(reply.getException());
             }
             if (start.isEstablished()) {
                 directories.markEstablished();
@@ -142,22 +140,6 @@ final class GroupBeside {
                             .build();
                 })
                 .toList();
-    }
-
-    /** With another pause, such as that of the first replay, the elections resume only when that one ends. */
-    void resumeElections(boolean hasOtherPause) throws IOException {
-        RaftServer server = Objects.requireNonNull(context.server().started());
-        if (!hasOtherPause) {
-            requireSuccess(server.leaderElectionManagement(LeaderElectionManagementRequest.newResume(
-                    ClientId.randomId(), server.getId(), id, CallId.getAndIncrement())));
-        }
-        isPaused = false;
-    }
-
-    private static void requireSuccess(RaftClientReply reply) throws IOException {
-        if (!reply.isSuccess()) {
-            throw new IOException(reply.getException());
-        }
     }
 
     // Queries of the other parts, which read only memory.

@@ -225,7 +225,7 @@ final class HostedGroup implements LocalGroup {
                 files == null ? stored() : Stored.LOG,
                 files == null ? null : Replica.of(files),
                 parts == null || files == null ? null : parts.manifest.history(),
-                beside != null && beside.isPaused());
+                beside != null && files != null && beside.isPaused(files));
         // Ratis closes all groups when the server is closed, and one group when it is removed.
         boolean isUnchanged =
                 server.getLifeCycleState() == LifeCycle.State.RUNNING && Objects.equals(own, table.server.division(id));
@@ -346,12 +346,6 @@ final class HostedGroup implements LocalGroup {
     @Override
     public void start(Step.Start start) throws IOException {
         beside().start(start);
-    }
-
-    @Override
-    public void resumeElections() throws IOException {
-        GroupParts parts = table.find(directories.id());
-        beside().resumeElections(parts == null || parts.participation().controlsElections());
     }
 
     @Override

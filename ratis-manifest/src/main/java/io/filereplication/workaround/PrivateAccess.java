@@ -202,7 +202,7 @@ public final class PrivateAccess {
             method("LeaderStateImpl", "checkAndUpdateConfiguration", void.class),
             method("util.ConcurrentUtils", "shutdownAndWait", void.class, ExecutorService.class));
 
-    private static final PrivateAccess ELECTION_PAUSE = new PrivateAccess(
+    static final PrivateAccess ELECTION_PAUSE = new PrivateAccess(
             "a former only voter that joins again without its log may elect itself, and split the group",
             "give such a server a new id",
             field("RaftServerImpl", "role", Object.class),
@@ -310,22 +310,8 @@ public final class PrivateAccess {
                 .toList();
     }
 
-    /**
-     * Pauses or resumes a group's elections. Ratis's own request fails until the group runs, and never starts the
-     * election of a server that has become a candidate during the pause. Returns true on success.
-     *
-     * <p>A pause never blocks. To resume a running group, the caller must hold the lock of {@code division}.
-     */
-    public static boolean setElectionsPaused(RaftServer.Division division, boolean isPaused) {
-        return ELECTION_PAUSE.use(division, ratis -> {
-            Object role = ratis.call(division, "role");
-            ((AtomicBoolean) ratis.call(role, "pauseLeaderElection")).set(isPaused);
-            var election = (AtomicReference<?>) ratis.call(role, "leaderElection");
-            if (!isPaused && division.getInfo().isCandidate() && election.get() == null) {
-                var unused = ratis.call(division, "setRole", RaftPeerRole.FOLLOWER, "resumed elections");
-                unused = ratis.call(division, "changeToCandidate", false);
-            }
-        });
+    boolean isOn() {
+        return problem.get() == null;
     }
 
     /** Returns false if the workaround was off already. */
@@ -346,7 +332,7 @@ public final class PrivateAccess {
 
     /** {@code name} is the prefix of log lines. */
     boolean use(Object name, Use use) {
-        if (problem.get() != null) {
+        if (!isOn()) {
             return false;
         }
         try {
@@ -378,7 +364,7 @@ public final class PrivateAccess {
      * Returns false if the workaround is off.
      */
     public boolean isFrameOf(String name, String frameClass, String frameMethod) {
-        if (problem.get() != null) {
+        if (!isOn()) {
             return false;
         }
         Method method = (Method) Objects.requireNonNull(members.get(name), name);

@@ -10,58 +10,44 @@ import org.apache.ratis.util.LifeCycle;
  * until a leader sends entries, and rejects vote requests in that state. An election that needs this vote never ends.
  *
  * <p>Ratis closes the group of a candidate that is not a voter, so such a server's own elections stay paused.
- * Thread-safe.
  */
 public final class StartingVoterFix {
-    private final RaftServer.Division division;
-    /** Changes under the lock of the group. */
-    private volatile boolean isPaused;
-
-    public StartingVoterFix(RaftServer.Division division) {
-        this.division = division;
-    }
+    private StartingVoterFix() {}
 
     /** Call this before Ratis gets a vote request. May wait for the lock of the group, as that request does. */
-    public void beforeVote() {
-        if (!isStarting()) {
+    public static void beforeVote(RaftServer.Division division, ElectionPause pause) {
+        if (!isStarting(division)) {
             return;
         }
         PrivateAccess.VOTER_START.use(division, ratis -> {
             synchronized (division) {
-                if (((AtomicBoolean) ratis.call(division, "startComplete")).get() && isStarting()) {
-                    isPaused = !isVoter() && PrivateAccess.setElectionsPaused(division, true);
+                if (((AtomicBoolean) ratis.call(division, "startComplete")).get() && isStarting(division)) {
+                    if (!isVoter(division)) {
+                        pause.add(ElectionPause.Reason.NOT_A_VOTER, division);
+                    }
                     var unused = ratis.call(division, "startAsPeer", RaftPeerRole.FOLLOWER);
                 }
             }
         });
     }
 
-    /** Returns true while only {@link #resumeIfVoter} may resume the elections. */
-    public boolean isPaused() {
-        return isPaused;
-    }
-
-    /**
-     * May wait for the lock of the group.
-     *
-     * @param hasOtherPause true if the caller resumes the elections itself
-     */
-    public void resumeIfVoter(boolean hasOtherPause) {
-        if (!isPaused) {
+    /** May wait for the lock of the group. */
+    public static void resumeIfVoter(RaftServer.Division division, ElectionPause pause) {
+        if (!pause.has(ElectionPause.Reason.NOT_A_VOTER)) {
             return;
         }
         synchronized (division) {
-            if (isVoter() && division.getInfo().isAlive()) {
-                isPaused = !hasOtherPause && !PrivateAccess.setElectionsPaused(division, false);
+            if (isVoter(division) && division.getInfo().isAlive()) {
+                pause.remove(ElectionPause.Reason.NOT_A_VOTER, division);
             }
         }
     }
 
-    private boolean isStarting() {
+    private static boolean isStarting(RaftServer.Division division) {
         return division.getInfo().getLifeCycleState() == LifeCycle.State.STARTING;
     }
 
-    private boolean isVoter() {
+    private static boolean isVoter(RaftServer.Division division) {
         return division.getRaftConf().getCurrentPeers().stream()
                 .anyMatch(peer -> peer.getId().equals(division.getId()));
     }

@@ -362,9 +362,18 @@ final class FakeRaft {
             }
             if (leads()) {
                 replicate(false);
-            } else if (leader == null && !isPaused && (isOverdue || log.last == null) && random.nextInt(3) == 0) {
+            } else if (leader == null
+                    && !isPaused
+                    && !awaitsLog()
+                    && (isOverdue || log.last == null)
+                    && random.nextInt(3) == 0) {
                 campaign();
             }
+        }
+
+        /** Returns true while the elections of a voter are paused for its empty log. */
+        boolean awaitsLog() {
+            return abstains && log.last == null && initial.voters().contains(self);
         }
     }
 

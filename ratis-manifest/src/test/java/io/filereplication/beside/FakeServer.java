@@ -228,7 +228,7 @@ final class FakeServer {
                             filesLog != null ? Stored.LOG : onDisk,
                             files == null ? null : files.replica(),
                             files == null ? null : files.log.history(),
-                            files != null && files.isPaused);
+                            files != null && files.awaitsLog());
         }
 
         @Override
@@ -302,14 +302,8 @@ final class FakeServer {
             GroupMembers members = FakeCluster.membersOf(start.members());
             FakeRaft.Member files = startFiles(members);
             files.abstains = start.isEstablished();
-            files.isPaused = start.isEstablished() && members.voters().contains(peer);
             mayBeKilled();
             hasSeenEstablished |= start.isEstablished();
-        }
-
-        @Override
-        public void resumeElections() {
-            files().isPaused = false;
         }
 
         @Override
