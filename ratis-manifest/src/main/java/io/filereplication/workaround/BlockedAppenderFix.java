@@ -2,11 +2,10 @@ package io.filereplication.workaround;
 
 import io.filereplication.time.Deadline;
 import java.time.Duration;
-import java.util.Optional;
-import java.util.stream.Stream;
 import org.apache.ratis.grpc.server.GrpcLogAppender;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.leader.LogAppender;
 import org.apache.ratis.thirdparty.io.grpc.stub.CallStreamObserver;
 import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
@@ -32,11 +31,7 @@ public final class BlockedAppenderFix {
     public static void apply(RaftServer.Division division) {
         Duration maxWait = Duration.ofMillis(division.properties().minRpcTimeoutMs() / 4);
         PrivateAccess.APPEND_STREAM.use(division, ratis -> {
-            Object leader = ((Optional<?>) ratis.call(ratis.call(division, "role"), "getLeaderState")).orElse(null);
-            if (leader == null) {
-                return;
-            }
-            for (Object appender : ((Stream<?>) ratis.call(leader, "getLogAppenders")).toList()) {
+            for (LogAppender appender : ratis.appenders(division)) {
                 if (!(appender instanceof GrpcLogAppender grpcAppender)) {
                     continue;
                 }

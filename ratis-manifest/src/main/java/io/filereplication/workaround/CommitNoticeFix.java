@@ -5,10 +5,8 @@ import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
-import java.util.stream.Stream;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.leader.FollowerInfo;
 import org.apache.ratis.server.leader.LogAppender;
@@ -52,8 +50,10 @@ public final class CommitNoticeFix {
         if (division == null) {
             return;
         }
+        List<LogAppender> appenders = new ArrayList<>();
+        PrivateAccess.COMMIT_NOTICE.use(division, ratis -> appenders.addAll(ratis.appenders(division)));
         boolean isKnownToAll = true;
-        for (LogAppender appender : appenders(division)) {
+        for (LogAppender appender : appenders) {
             FollowerInfo follower = appender.getFollower();
             if (follower.getCommitIndex() < division.getRaftLog().getLastCommittedIndex()) {
                 isKnownToAll = false;
@@ -67,17 +67,5 @@ public final class CommitNoticeFix {
         if (!isKnownToAll && nextPause.compareTo(REPEATS.max()) < 0) {
             repeat = scheduler.executeAfter(nextPause, () -> announce(REPEATS.after(nextPause)));
         }
-    }
-
-    /** Returns none unless this server leads. */
-    private static List<LogAppender> appenders(RaftServer.Division division) {
-        List<LogAppender> appenders = new ArrayList<>();
-        PrivateAccess.COMMIT_NOTICE.use(division, ratis -> {
-            Object leader = ((Optional<?>) ratis.call(ratis.call(division, "role"), "getLeaderState")).orElse(null);
-            if (leader != null) {
-                ((Stream<?>) ratis.call(leader, "getLogAppenders")).forEach(each -> appenders.add((LogAppender) each));
-            }
-        });
-        return appenders;
     }
 }

@@ -1,8 +1,6 @@
 package io.filereplication.workaround;
 
-import java.util.Optional;
 import java.util.concurrent.Executor;
-import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.DivisionInfo;
@@ -43,12 +41,8 @@ public final class ListenerFix {
             return;
         }
         PrivateAccess.LISTENER_STAGING.use(division, ratis -> {
-            Object leader = ((Optional<?>) ratis.call(ratis.call(division, "getRole"), "getLeaderState")).orElse(null);
-            if (leader == null) {
-                return;
-            }
-            for (Object appender : ((Stream<?>) ratis.call(leader, "getLogAppenders")).toList()) {
-                FollowerInfo follower = ((LogAppender) appender).getFollower();
+            for (LogAppender appender : ratis.appenders(division)) {
+                FollowerInfo follower = appender.getFollower();
                 // Read after the appender. An older configuration could name a node that is now staged as a voter.
                 if (division.getRaftConf().getPeer(follower.getId(), RaftPeerRole.LISTENER) != null) {
                     var unused = ratis.call(follower, "catchUp");

@@ -22,6 +22,7 @@ import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.leader.LogAppender;
 import org.apache.ratis.server.raftlog.RaftLogIndex;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.util.AwaitToRun;
@@ -41,12 +42,9 @@ import org.slf4j.LoggerFactory;
 public final class PrivateAccess {
     private static final Logger LOG = LoggerFactory.getLogger(PrivateAccess.class);
 
-    static final PrivateAccess LISTENER_STAGING = new PrivateAccess(
+    static final PrivateAccess LISTENER_STAGING = onLeader(
             "while a newly added listener is down, no member can be added until another leader is elected",
             "restart the leader after you have added a listener",
-            method("RaftServerImpl", "getRole", Object.class),
-            method("RoleInfo", "getLeaderState", Optional.class),
-            method("LeaderStateImpl", "getLogAppenders", Stream.class),
             method("FollowerInfoImpl", "catchUp", void.class));
 
     static final PrivateAccess LISTENER_ROLE = new PrivateAccess(
@@ -118,12 +116,9 @@ public final class PrivateAccess {
             field("util.PeerProxyMap", "peers", Map.class),
             field("util.PeerProxyMap$PeerAndProxy", "peer", RaftPeer.class));
 
-    static final PrivateAccess APPEND_STREAM = new PrivateAccess(
+    static final PrivateAccess APPEND_STREAM = onLeader(
             "a large change on a slow link causes elections",
             "raise the election timeout",
-            field("RaftServerImpl", "role", Object.class),
-            method("RoleInfo", "getLeaderState", Optional.class),
-            method("LeaderStateImpl", "getLogAppenders", Stream.class),
             field("grpc.server.GrpcLogAppender", "requestTimeoutDuration", TimeDuration.class),
             field("grpc.server.GrpcLogAppender", "appendLogRequestObserver", Object.class),
             field("grpc.server.GrpcLogAppender$StreamObservers", "heartbeat", Object.class),
@@ -162,11 +157,9 @@ public final class PrivateAccess {
             field("RaftServerImpl", "startComplete", AtomicBoolean.class),
             method("RaftServerImpl", "startAsPeer", void.class, RaftPeerRole.class));
 
-    static final PrivateAccess REMOVED_FOLLOWER = new PrivateAccess(
+    static final PrivateAccess REMOVED_FOLLOWER = onLeader(
             "the files stay on a removed member if a leader was elected during its removal",
             "restart the leader then",
-            field("RaftServerImpl", "role", Object.class),
-            method("RoleInfo", "getLeaderState", Optional.class),
             method("LeaderStateImpl", "inStagingState", boolean.class),
             method("LeaderStateImpl", "stopAndRemoveSenders", void.class, Predicate.class));
 
@@ -175,19 +168,14 @@ public final class PrivateAccess {
             "end the process then",
             field("RaftServerProxy", "lifeCycle", LifeCycle.class));
 
-    static final PrivateAccess COMMIT_NOTICE = new PrivateAccess(
+    static final PrivateAccess COMMIT_NOTICE = onLeader(
             "without log metadata, followers learn of each change only with the next heartbeat",
-            "leave raft.server.log.log-metadata.enabled out",
-            field("RaftServerImpl", "role", Object.class),
-            method("RoleInfo", "getLeaderState", Optional.class),
-            method("LeaderStateImpl", "getLogAppenders", Stream.class));
+            "leave raft.server.log.log-metadata.enabled out");
 
-    static final PrivateAccess QUORUM_LIMITS = new PrivateAccess(
+    static final PrivateAccess QUORUM_LIMITS = onLeader(
             "a long step-down wait or a limit of a follower's gap can stop the files although a quorum runs",
             "leave these settings out",
             field("RaftServerImpl", "leaderStepDownWaitTime", TimeDuration.class),
-            field("RaftServerImpl", "role", Object.class),
-            method("RoleInfo", "getLeaderState", Optional.class),
             field("LeaderStateImpl", "followerMaxGapThreshold", long.class),
             method("LeaderStateImpl", "submitUpdateCommitEvent", void.class));
 
@@ -289,6 +277,16 @@ public final class PrivateAccess {
         }
     }
 
+    /** Also declares the members of {@link #leaderState} and {@link #appenders}. */
+    private static PrivateAccess onLeader(String consequence, String wayOut, Member... needed) {
+        Stream<Member> leader = Stream.of(
+                field("RaftServerImpl", "role", Object.class),
+                method("RoleInfo", "getLeaderState", Optional.class),
+                method("LeaderStateImpl", "getLogAppenders", Stream.class));
+        return new PrivateAccess(
+                consequence, wayOut, Stream.concat(leader, Stream.of(needed)).toArray(Member[]::new));
+    }
+
     private static Member method(String owner, String name, Class<?> result, Class<?>... parameters) {
         return new Member(owner, name, result, List.of(parameters));
     }
@@ -370,6 +368,19 @@ public final class PrivateAccess {
         Method method = (Method) Objects.requireNonNull(members.get(name), name);
         return frameMethod.equals(name)
                 && frameClass.endsWith(method.getDeclaringClass().getSimpleName());
+    }
+
+    /** Returns null unless this server leads. */
+    @Nullable
+    Object leaderState(RaftServer.Division division) throws ReflectiveOperationException {
+        return ((Optional<?>) call(call(division, "role"), "getLeaderState")).orElse(null);
+    }
+
+    /** Returns none unless this server leads. */
+    List<LogAppender> appenders(RaftServer.Division division) throws ReflectiveOperationException {
+        Object leader = leaderState(division);
+        Stream<?> all = leader == null ? Stream.empty() : (Stream<?>) call(leader, "getLogAppenders");
+        return all.map(LogAppender.class::cast).toList();
     }
 
     /** Writes the field that was declared with this name. */

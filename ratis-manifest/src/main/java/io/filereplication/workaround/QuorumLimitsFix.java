@@ -1,6 +1,5 @@
 package io.filereplication.workaround;
 
-import java.util.Optional;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.TimeDuration;
@@ -30,7 +29,7 @@ public final class QuorumLimitsFix {
             if (((TimeDuration) ratis.call(division, "leaderStepDownWaitTime")).compareTo(MAX_WAIT) > 0) {
                 ratis.set(division, "leaderStepDownWaitTime", MAX_WAIT);
             }
-            Object leader = ((Optional<?>) ratis.call(ratis.call(division, "role"), "getLeaderState")).orElse(null);
+            Object leader = ratis.leaderState(division);
             if (leader != null && (long) ratis.call(leader, "followerMaxGapThreshold") != ANY_GAP) {
                 ratis.set(leader, "followerMaxGapThreshold", ANY_GAP);
                 // Ratis checks for a commit only after another append, which a leader that is not ready never makes.

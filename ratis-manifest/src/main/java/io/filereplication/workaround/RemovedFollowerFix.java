@@ -1,6 +1,5 @@
 package io.filereplication.workaround;
 
-import java.util.Optional;
 import java.util.concurrent.Executor;
 import java.util.function.Predicate;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -37,7 +36,7 @@ public final class RemovedFollowerFix {
                         == null;
         PrivateAccess.REMOVED_FOLLOWER.use(division, ratis -> {
             synchronized (division) {
-                Object leader = ((Optional<?>) ratis.call(ratis.call(division, "role"), "getLeaderState")).orElse(null);
+                Object leader = ratis.leaderState(division);
                 if (leader != null
                         && division.getInfo().isLeaderReady()
                         && !(Boolean) ratis.call(leader, "inStagingState")) {
