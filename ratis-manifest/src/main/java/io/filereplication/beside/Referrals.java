@@ -8,6 +8,7 @@ import io.filereplication.setup.FileGroupDirectories;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
+import io.filereplication.workaround.InterceptedCall;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.file.Files;
@@ -35,8 +36,6 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
-import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
-import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
@@ -221,14 +220,41 @@ public record Referrals(RaftProperties properties, Receiver receiver) implements
                 call.getMethodDescriptor().getServiceName())) {
             return handler.startCall(call, headers);
         }
-        ServerCall<Q, R> replies = new SimpleForwardingServerCall<>(call) {
-            @Override
-            @SuppressWarnings("unchecked") // The reply keeps its type.
-            public void sendMessage(R reply) {
-                super.sendMessage(reply instanceof GroupListReplyProto list ? (R) withReferralId(list) : reply);
+        var replies = InterceptedCall.correctReplies(call, GroupListReplyProto.class, this::withReferralId);
+        return new InterceptedCall<>(replies, headers, handler, this::onRequest);
+    }
+
+    private Object onRequest(Object request, InterceptedCall<?, ?> call) {
+        if (request instanceof GroupInfoRequestProto info && hasTrace(referralId(groupOf(info.getRpcRequest())))) {
+            try {
+                call.reply(referral(info.getRpcRequest()));
+            } catch (IOException e) {
+                call.end(Status.INTERNAL.withDescription("it cannot read its last known members"));
             }
-        };
-        return new Requests<>(call, handler.startCall(replies, headers));
+        } else if (request instanceof GroupInfoRequestProto info
+                && info.getRpcRequest().getCallId() == AdminClient.NO_CALL_ID
+                && !receiver.runs(groupOf(info.getRpcRequest()))) {
+            // Ratis would log a stack trace.
+            call.end(Status.FAILED_PRECONDITION.withDescription("its log is closed, or not open yet"));
+        } else if (request instanceof SetConfigurationRequestProto recall
+                && hasTrace(recallId(groupOf(recall.getRpcRequest())))) {
+            call.reply(acceptRecall(recall));
+        } else if (request instanceof GroupManagementRequestProto change && change.hasGroupRemove()) {
+            receiver.beforeRemoval(
+                    ProtoUtils.toRaftGroupId(change.getGroupRemove().getGroupId()));
+        }
+        return request;
+    }
+
+    private RaftClientReplyProto acceptRecall(SetConfigurationRequestProto recall) {
+        List<RaftPeer> voters = recall.getPeersList().stream()
+                .limit(Surveyor.MAX_SERVERS)
+                .map(ProtoUtils::toRaftPeer)
+                .toList();
+        receiver.onRecalled(recallId(groupOf(recall.getRpcRequest())), voters);
+        return RaftClientReplyProto.newBuilder()
+                .setRpcReply(successOf(recall.getRpcRequest()))
+                .build();
     }
 
     private GroupListReplyProto withReferralId(GroupListReplyProto list) {
@@ -274,79 +300,5 @@ public record Referrals(RaftProperties properties, Receiver receiver) implements
 
     private static RaftGroupId groupOf(RaftRpcRequestProto request) {
         return ProtoUtils.toRaftGroupId(request.getRaftGroupId());
-    }
-
-    /** The events of one call. gRPC calls the methods one after another. */
-    private final class Requests<Q, R> extends SimpleForwardingServerCallListener<Q> {
-        private final ServerCall<Q, R> call;
-        private boolean hasReplied;
-
-        Requests(ServerCall<Q, R> call, ServerCall.Listener<Q> ratis) {
-            super(ratis);
-            this.call = call;
-        }
-
-        @Override
-        public void onMessage(Q request) {
-            if (request instanceof GroupInfoRequestProto info && hasTrace(referralId(groupOf(info.getRpcRequest())))) {
-                sendReferral(info.getRpcRequest());
-                return;
-            }
-            if (request instanceof GroupInfoRequestProto info
-                    && info.getRpcRequest().getCallId() == AdminClient.NO_CALL_ID
-                    && !receiver.runs(groupOf(info.getRpcRequest()))) {
-                // Ratis would log a stack trace.
-                close(Status.FAILED_PRECONDITION.withDescription("its log is closed, or not open yet"));
-                return;
-            }
-            if (request instanceof SetConfigurationRequestProto recall
-                    && hasTrace(recallId(groupOf(recall.getRpcRequest())))) {
-                acceptRecall(recall);
-                return;
-            }
-            if (request instanceof GroupManagementRequestProto change && change.hasGroupRemove()) {
-                receiver.beforeRemoval(
-                        ProtoUtils.toRaftGroupId(change.getGroupRemove().getGroupId()));
-            }
-            super.onMessage(request);
-        }
-
-        private void sendReferral(RaftRpcRequestProto request) {
-            try {
-                reply(referral(request));
-            } catch (IOException e) {
-                close(Status.INTERNAL.withDescription("it cannot read its last known members"));
-            }
-        }
-
-        private void acceptRecall(SetConfigurationRequestProto recall) {
-            List<RaftPeer> voters = recall.getPeersList().stream()
-                    .limit(Surveyor.MAX_SERVERS)
-                    .map(ProtoUtils::toRaftPeer)
-                    .toList();
-            receiver.onRecalled(recallId(groupOf(recall.getRpcRequest())), voters);
-            reply(RaftClientReplyProto.newBuilder()
-                    .setRpcReply(successOf(recall.getRpcRequest()))
-                    .build());
-        }
-
-        @SuppressWarnings("unchecked") // The caller knows the type of the reply from that of the request.
-        private void reply(Object message) {
-            call.sendHeaders(new Metadata());
-            call.sendMessage((R) message);
-            close(Status.OK);
-        }
-
-        private void close(Status status) {
-            hasReplied = true;
-            call.close(status, new Metadata());
-        }
-
-        @Override
-        public void onHalfClose() {
-            if (!hasReplied) {
-                super.onHalfClose();
-            }
-        }
     }
 }

@@ -3,6 +3,7 @@ package io.filereplication.setup;
 import io.filereplication.client.AdminClient;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.stream.AddressBook;
+import io.filereplication.workaround.InterceptedCall;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.UUID;
@@ -14,8 +15,6 @@ import org.apache.ratis.proto.grpc.AdminProtocolServiceGrpc;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
-import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
@@ -86,23 +85,14 @@ public record PeerDiscovery(LocalServer local, AddressBook addresses, Consumer<R
                 call.getMethodDescriptor().getServiceName())) {
             return handler.startCall(call, headers);
         }
-        ServerCall<Q, R> replies = new SimpleForwardingServerCall<>(call) {
-            @Override
-            @SuppressWarnings("unchecked") // The reply keeps its type.
-            public void sendMessage(R reply) {
-                super.sendMessage(reply instanceof GroupInfoReplyProto info ? (R) withAddress(info) : reply);
+        var replies = InterceptedCall.correctReplies(call, GroupInfoReplyProto.class, this::withAddress);
+        return new InterceptedCall<>(replies, headers, handler, (request, intercepted) -> {
+            if (request instanceof GroupListRequestProto list) {
+                onInvited.accept(
+                        inverted(ProtoUtils.toRaftGroupId(list.getRpcRequest().getRaftGroupId())));
             }
-        };
-        return new SimpleForwardingServerCallListener<>(handler.startCall(replies, headers)) {
-            @Override
-            public void onMessage(Q request) {
-                if (request instanceof GroupListRequestProto list) {
-                    onInvited.accept(inverted(
-                            ProtoUtils.toRaftGroupId(list.getRpcRequest().getRaftGroupId())));
-                }
-                super.onMessage(request);
-            }
-        };
+            return request;
+        });
     }
 
     private GroupInfoReplyProto withAddress(GroupInfoReplyProto info) {

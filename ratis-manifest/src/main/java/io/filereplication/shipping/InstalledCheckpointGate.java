@@ -1,5 +1,6 @@
 package io.filereplication.shipping;
 
+import io.filereplication.workaround.InterceptedCall;
 import io.filereplication.workaround.SnapshotInterceptor;
 import java.util.function.Function;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
@@ -21,7 +22,7 @@ public final class InstalledCheckpointGate extends SnapshotInterceptor {
     }
 
     @Override
-    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
+    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, InterceptedCall<?, ?> call) {
         OnDemandGroup group = groups.apply(
                 RaftGroupId.valueOf(request.getServerRequest().getRaftGroupId().getId()));
         NotificationProto notification =

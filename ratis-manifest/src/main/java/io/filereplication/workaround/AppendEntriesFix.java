@@ -25,7 +25,6 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
-import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
@@ -75,19 +74,14 @@ public final class AppendEntriesFix implements ServerInterceptor {
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
-        return new SimpleForwardingServerCallListener<>(handler.startCall(new Replies<>(call), headers)) {
-            @Override
-            @SuppressWarnings("unchecked") // The corrected message has the type of the original.
-            public void onMessage(Q message) {
-                if (message instanceof AppendEntriesRequestProto request) {
-                    AppendEntriesRequestProto safe = withSafeCommit(request);
-                    replaceEntries(safe);
-                    super.onMessage((Q) safe);
-                } else {
-                    super.onMessage(message);
-                }
+        return new InterceptedCall<>(new Replies<>(call), headers, handler, (message, intercepted) -> {
+            if (!(message instanceof AppendEntriesRequestProto request)) {
+                return message;
             }
-        };
+            AppendEntriesRequestProto safe = withSafeCommit(request);
+            replaceEntries(safe);
+            return safe;
+        });
     }
 
     private static AppendEntriesRequestProto withSafeCommit(AppendEntriesRequestProto request) {

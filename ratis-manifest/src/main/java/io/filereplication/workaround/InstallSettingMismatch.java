@@ -64,7 +64,7 @@ public final class InstallSettingMismatch extends SnapshotInterceptor {
     }
 
     @Override
-    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
+    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, InterceptedCall<?, ?> call) {
         RaftGroupId group =
                 RaftGroupId.valueOf(request.getServerRequest().getRaftGroupId().getId());
         if (request.hasSnapshotChunk() == expectsChunks.getAsBoolean()
@@ -76,7 +76,7 @@ public final class InstallSettingMismatch extends SnapshotInterceptor {
         Mismatch mismatch = new Mismatch(leader.replaceAll("\\p{Cntrl}", "?"), time.nanoTime());
         mismatches.put(group, mismatch);
         log.failure(LOG, "{}: {}", group, describe(mismatch));
-        call.reject(Status.OK, afterPause);
+        call.end(Status.OK, afterPause);
         return request;
     }
 

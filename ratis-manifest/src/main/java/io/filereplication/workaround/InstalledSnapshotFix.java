@@ -65,7 +65,7 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
     }
 
     @Override
-    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
+    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, InterceptedCall<?, ?> call) {
         if (!isReadyFor(request)) {
             call.reject("Removes log entries that were never committed");
         }

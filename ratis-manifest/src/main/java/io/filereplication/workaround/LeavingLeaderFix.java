@@ -35,7 +35,7 @@ public final class LeavingLeaderFix extends SnapshotInterceptor {
     }
 
     @Override
-    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
+    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, InterceptedCall<?, ?> call) {
         if (!isFromLeavingLeader(request)) {
             return request;
         }

@@ -23,7 +23,7 @@ public final class SnapshotConfigurationFix extends SnapshotInterceptor {
     }
 
     @Override
-    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
+    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, InterceptedCall<?, ?> call) {
         RaftServer.Division division = divisions.apply(
                 RaftGroupId.valueOf(request.getServerRequest().getRaftGroupId().getId()));
         long index = request.getLastRaftConfigurationLogEntryProto().getIndex();

@@ -9,8 +9,6 @@ import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.raftlog.RaftLog;
-import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
-import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
@@ -54,16 +52,14 @@ public final class StaleMatchIndexFix implements ServerInterceptor {
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
-        Replies<Q, R> replies = new Replies<>(call);
-        return new SimpleForwardingServerCallListener<>(handler.startCall(replies, headers)) {
-            @Override
-            public void onMessage(Q message) {
-                if (message instanceof AppendEntriesRequestProto request) {
-                    replies.onRequest(request);
-                }
-                super.onMessage(message);
+        Replies replies = new Replies();
+        var corrected = InterceptedCall.correctReplies(call, AppendEntriesReplyProto.class, replies::corrected);
+        return new InterceptedCall<>(corrected, headers, handler, (message, intercepted) -> {
+            if (message instanceof AppendEntriesRequestProto request) {
+                replies.onRequest(request);
             }
-        };
+            return message;
+        });
     }
 
     /** Returns the highest commit index that the receiver has ever reported, as far as the leader knows. */
@@ -77,7 +73,7 @@ public final class StaleMatchIndexFix implements ServerInterceptor {
     }
 
     /** The replies of one call, which has one group. */
-    private final class Replies<Q, R> extends SimpleForwardingServerCall<Q, R> {
+    private final class Replies {
         private volatile long rememberedCommit = RaftLog.INVALID_LOG_INDEX;
         /** The appends without a reply, by their call ids. */
         private final Map<Long, Append> appends = new ConcurrentHashMap<>();
@@ -88,10 +84,6 @@ public final class StaleMatchIndexFix implements ServerInterceptor {
         private @Nullable Append lastRejected;
         private @Nullable Append lastReported;
 
-        Replies(ServerCall<Q, R> call) {
-            super(call);
-        }
-
         void onRequest(AppendEntriesRequestProto request) {
             rememberedCommit = rememberedCommit(request);
             int count = request.getEntriesCount();
@@ -101,13 +93,7 @@ public final class StaleMatchIndexFix implements ServerInterceptor {
             }
         }
 
-        @Override
-        @SuppressWarnings("unchecked") // The corrected reply has the type of the original.
-        public void sendMessage(R message) {
-            super.sendMessage(message instanceof AppendEntriesReplyProto reply ? (R) corrected(reply) : message);
-        }
-
-        private AppendEntriesReplyProto corrected(AppendEntriesReplyProto reply) {
+        AppendEntriesReplyProto corrected(AppendEntriesReplyProto reply) {
             Append append = appends.remove(reply.getServerReply().getCallId());
             if (reply.getResult() != AppendResult.INCONSISTENCY || !isAfterLoss(reply)) {
                 lastRejected = null;

@@ -27,7 +27,7 @@ public final class StartingGroupFix extends SnapshotInterceptor {
     }
 
     @Override
-    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
+    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, InterceptedCall<?, ?> call) {
         RaftServer known = server.get();
         RaftGroupId group = ProtoUtils.toRaftGroupId(request.getServerRequest().getRaftGroupId());
         if (known != null && known.getLifeCycleState() == LifeCycle.State.RUNNING && !hasStarted(known, group)) {
