@@ -10,7 +10,6 @@ import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.Context;
-import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
@@ -65,17 +64,14 @@ public final class EntryArrivals extends ServerStreamTracer.Factory implements S
         }
         open.add(stream);
         Context.current().addListener(ended -> open.remove(stream), Runnable::run);
-        return new SimpleForwardingServerCallListener<>(handler.startCall(call, headers)) {
-            @Override
-            public void onMessage(Q message) {
-                if (stream.sender == null && message instanceof AppendEntriesRequestProto request) {
-                    stream.sender = request.getServerRequest().getRequestorId();
-                } else if (stream.sender == null && message instanceof InstallSnapshotRequestProto request) {
-                    stream.sender = request.getServerRequest().getRequestorId();
-                }
-                super.onMessage(message);
+        return new InterceptedCall<>(call, headers, handler, (message, intercepted) -> {
+            if (stream.sender == null && message instanceof AppendEntriesRequestProto request) {
+                stream.sender = request.getServerRequest().getRequestorId();
+            } else if (stream.sender == null && message instanceof InstallSnapshotRequestProto request) {
+                stream.sender = request.getServerRequest().getRequestorId();
             }
-        };
+            return message;
+        });
     }
 
     /** One stream of requests. */
