@@ -17,10 +17,7 @@ import io.filereplication.status.Stall;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.stream.PortProbes;
 import io.filereplication.time.Timeouts;
-import io.filereplication.workaround.BlockedAppenderFix;
 import io.filereplication.workaround.CommitNoticeFix;
-import io.filereplication.workaround.PendingTransferFix;
-import io.filereplication.workaround.QuorumLimitsFix;
 import io.filereplication.workaround.StaleConnectionFix;
 import java.time.Duration;
 import java.util.HashMap;
@@ -267,14 +264,7 @@ final class GroupLeadership implements Succession.Raft {
                 watchConnections(division);
             }
             if (context.kind().isFileGroup()) {
-                BlockedAppenderFix.apply(division);
                 watchDeliveries(division);
-            }
-            if (context.kind() == GroupKind.GUEST || context.kind() == GroupKind.BESIDE) {
-                QuorumLimitsFix.apply(division);
-            }
-            if (isLeader()) {
-                PendingTransferFix.apply(division);
             }
         }
         participation.abstainFromVotes(isLogStuck() || reachability.isUnableToReplicate());

@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.manifest.Manifest;
+import io.filereplication.membership.GroupKind;
 import io.filereplication.membership.MembershipReport;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Reachability;
@@ -15,7 +16,10 @@ import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
 import io.filereplication.view.ViewFollowers;
 import io.filereplication.workaround.AcceptLogFix;
+import io.filereplication.workaround.BlockedAppenderFix;
 import io.filereplication.workaround.ListenerFix;
+import io.filereplication.workaround.PendingTransferFix;
+import io.filereplication.workaround.QuorumLimitsFix;
 import io.filereplication.workaround.RemovedFollowerFix;
 import io.filereplication.workaround.RemovedLeaderFix;
 import java.time.Duration;
@@ -29,8 +33,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Polls the state of a group for which there are no events: progress, links, writes, the roles of listeners, problems
- * of the membership, and the disks.
+ * Polls the state of a group for which there are no events: progress, links, writes, problems of the membership, the
+ * disks, and the states of Ratis that a workaround corrects.
  */
 final class GroupMonitor {
     private static final Logger LOG = LoggerFactory.getLogger(GroupMonitor.class);
@@ -94,16 +98,11 @@ final class GroupMonitor {
      */
     private void poll(LoggedProblems logged) {
         try {
-            removedLeader.apply(context.division());
             RaftServer.Division division = context.running();
+            applyWorkarounds(division);
             health.update(sample(division));
             health.updateViews(views.lag());
             puller.followsLog(health.isFit());
-            if (division != null) {
-                ListenerFix.apply(division, context.scheduler()::executeSoon);
-                RemovedFollowerFix.apply(division, context.scheduler()::executeSoon);
-                AcceptLogFix.apply(division);
-            }
             if (puller.catchUpCompleted()) {
                 startPeriod.remove(context.id());
             }
@@ -112,6 +111,25 @@ final class GroupMonitor {
             logged.toWarnOf(problems()).forEach(problem -> context.log().warn(LOG, "{}", problem));
         } finally {
             polling.executeAgain(INTERVAL, () -> poll(logged));
+        }
+    }
+
+    private void applyWorkarounds(RaftServer.@Nullable Division running) {
+        removedLeader.apply(context.division());
+        if (running == null) {
+            return;
+        }
+        ListenerFix.apply(running, context.scheduler()::executeSoon);
+        RemovedFollowerFix.apply(running, context.scheduler()::executeSoon);
+        AcceptLogFix.apply(running);
+        if (context.kind().isFileGroup()) {
+            BlockedAppenderFix.apply(running);
+        }
+        if (context.kind() == GroupKind.GUEST || context.kind() == GroupKind.BESIDE) {
+            QuorumLimitsFix.apply(running);
+        }
+        if (leadership.isLeader()) {
+            PendingTransferFix.apply(running);
         }
     }
 
