@@ -36,7 +36,14 @@ class GroupCampaignIT {
     @Test
     @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
     void theRulesHoldInTheSeedOfEachBuild() throws Exception {
-        run(9105, 10);
+        run(9105, GroupPlan.of(9105, 10));
+    }
+
+    /** This seed kills the second voter of the file group at the joint configuration that adds it. */
+    @Test
+    @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
+    void theRulesHoldAfterAKill() throws Exception {
+        run(24, GroupPlan.withKills(24, 1));
     }
 
     /** Begins new seeds until the time is over, or several have failed. */
@@ -45,10 +52,15 @@ class GroupCampaignIT {
     void theRulesHoldInManySeeds() throws Exception {
         Deadline end = new Deadline(System::nanoTime, Duration.ofMinutes(Long.getLong(MINUTES, 0)));
         long seed = Long.getLong("groups.first", System.currentTimeMillis() / 1000);
+        int kills = Integer.getInteger("groups.kills", 0);
         List<Long> failed = new ArrayList<>();
         do {
             try {
-                run(seed, Integer.getInteger("groups.steps", 24));
+                run(
+                        seed,
+                        kills > 0
+                                ? GroupPlan.withKills(seed, kills)
+                                : GroupPlan.of(seed, Integer.getInteger("groups.steps", 24)));
             } catch (AssertionError e) {
                 LOG.warn("Seed {} failed", seed, e);
                 failed.add(seed);
@@ -58,14 +70,14 @@ class GroupCampaignIT {
         assertThat(failed).as("failed seeds; the test's output has their steps").isEmpty();
     }
 
-    private void run(long seed, int length) throws Exception {
-        var habits = new MultiGroupServer.Habits(
-                !Boolean.getBoolean("groups.plain"), (seed & 1) != 0, (seed & 2) != 0, seed % 5 == 0, seed % 3 != 1);
+    private void run(long seed, List<GroupStep> steps) throws Exception {
+        var habits = MultiGroupServer.Habits.of(
+                seed, !Boolean.getBoolean("groups.plain"), steps.stream().anyMatch(GroupStep.Kill.class::isInstance));
         Program program =
                 new Program(Files.createDirectory(directory.toRealPath().resolve("seed-" + seed)), habits);
         try (GroupChecks rules = new GroupChecks(program)) {
             program.start();
-            for (GroupStep step : GroupPlan.of(seed, length)) {
+            for (GroupStep step : steps) {
                 LOG.info("Seed {}: {}", seed, step);
                 take(step, program, rules);
             }
@@ -89,6 +101,8 @@ class GroupCampaignIT {
                 }
                 program.take(step);
                 rules.checkDeletion(group, former);
+            } else if (step instanceof GroupStep.Kill kill) {
+                new Killer(program, kill).run();
             } else {
                 program.take(step);
             }

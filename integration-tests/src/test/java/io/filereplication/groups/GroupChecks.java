@@ -310,7 +310,7 @@ final class GroupChecks implements AutoCloseable {
         return homeOf(group, server).resolve("files");
     }
 
-    private static RaftGroupId fileGroupOf(Group group) {
+    static RaftGroupId fileGroupOf(Group group) {
         return RaftGroupId.valueOf(UUID.nameUUIDFromBytes(("files beside " + group.id.getUuid()).getBytes(US_ASCII)));
     }
 

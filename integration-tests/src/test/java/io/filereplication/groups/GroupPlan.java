@@ -1,5 +1,6 @@
 package io.filereplication.groups;
 
+import io.filereplication.groups.GroupStep.Role;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -15,6 +16,10 @@ final class GroupPlan {
     static final int SERVERS = 4;
     private static final int MAX_GROUPS = 4;
     private static final int NONE = -1;
+    /** A change has a joint and a final configuration, first in the program's group, and then in the file group. */
+    private static final int ENTRIES = 4;
+    /** Longer than each election timeout, so that a leader without a quorum steps down. */
+    private static final int LONG_OUTAGE_SECONDS = 6;
 
     private final SplittableRandom random;
     private final List<GroupStep> steps = new ArrayList<>();
@@ -70,6 +75,65 @@ final class GroupPlan {
         return plan.steps;
     }
 
+    /** Returns {@code kills} changes of one group, each with a kill. Successive kills are at different entries. */
+    static List<GroupStep> withKills(long seed, int kills) {
+        GroupPlan plan = new GroupPlan(seed);
+        plan.create();
+        if (plan.random.nextBoolean()) {
+            // Gives the log changes that a joining server replays.
+            Planned group = plan.groups.get(0);
+            plan.steps.add(new GroupStep.Put(0));
+            plan.move(group, plan.oneOf(plan.nonMembers(group.layout)));
+            plan.check();
+        }
+        int first = plan.random.nextInt(ENTRIES);
+        for (int kill = 0; kill < kills; kill++) {
+            plan.addKill((first + kill) % ENTRIES);
+        }
+        plan.check();
+        return plan.steps;
+    }
+
+    private void addKill(int position) {
+        Planned group = groups.get(current);
+        Layout layout = group.layout;
+        List<Integer> voters = List.copyOf(layout.voters);
+        List<Integer> involved = new ArrayList<>(layout.members());
+        List<Integer> others = nonMembers(layout);
+        boolean joins = involved.size() == 1 || (!others.isEmpty() && random.nextInt(involved.size()) == 0);
+        int changed =
+                joins ? newMember(group, others) : oneOf(voters.size() > 1 ? involved : List.copyOf(layout.listeners));
+        boolean replays = false;
+        if (joins) {
+            // A former member returns with its log, or replays the entries from the time of its membership.
+            if (group.storing.contains(changed) && random.nextBoolean()) {
+                deleteFiles(group, changed);
+            }
+            replays = !group.storing.contains(changed) && group.visited.size() > 1 && random.nextBoolean();
+            join(group, changed, random.nextInt(5) == 0);
+            involved.add(changed);
+        } else {
+            leave(group, changed);
+        }
+        GroupStep change = steps.remove(steps.size() - 1);
+        // Ratis itself may never elect a leader after a kill between one and two voters.
+        boolean isInFiles = position >= 2 || voters.size() + layout.voters.size() == 3;
+        int entry = 1 + position % 2;
+        Role role = random.nextInt(3) == 0 ? Role.LEADER : Role.ANY;
+        int server = role == Role.LEADER ? oneOf(voters) : oneOf(involved);
+        if (replays && isInFiles) {
+            role = Role.REPLAYING;
+            server = changed;
+            entry += 2 * random.nextInt(2);
+        }
+        int downSeconds = random.nextBoolean() ? 0 : LONG_OUTAGE_SECONDS;
+        steps.add(
+                new GroupStep.Kill(current, change, server, role, isInFiles, entry, random.nextBoolean(), downSeconds));
+        if (random.nextBoolean()) {
+            check();
+        }
+    }
+
     private void addAction() {
         if (random.nextInt(5) == 0) {
             current = random.nextInt(groups.size());
@@ -116,9 +180,7 @@ final class GroupPlan {
             changeDeleted(group);
             return;
         }
-        List<Integer> others = runningServers().stream()
-                .filter(server -> !layout.livesOn(server))
-                .toList();
+        List<Integer> others = nonMembers(layout);
         int dice = random.nextInt(100);
         if (dice < 35 && !others.isEmpty()) {
             move(group, newMember(group, others));
@@ -247,6 +309,12 @@ final class GroupPlan {
         return IntStream.range(0, SERVERS)
                 .filter(server -> server != stopped)
                 .boxed()
+                .toList();
+    }
+
+    private List<Integer> nonMembers(Layout layout) {
+        return runningServers().stream()
+                .filter(server -> !layout.livesOn(server))
                 .toList();
     }
 

@@ -34,6 +34,35 @@ sealed interface GroupStep {
 
     record Stop(int server) implements GroupStep {}
 
+    /**
+     * Kills a server during a {@link Join} or a {@link Leave}, and starts it again.
+     *
+     * @param isInFiles true for an entry of the file group, and false for one of the program's own group
+     * @param entry 1 for the joint configuration, and 2 for the final one. A replay counts from the start of the log
+     * @param awaitsCommit false if the server halts as soon as the entry is on its disk
+     * @param downSeconds the time until the restart
+     */
+    record Kill(
+            int group,
+            GroupStep change,
+            int server,
+            Role role,
+            boolean isInFiles,
+            int entry,
+            boolean awaitsCommit,
+            int downSeconds)
+            implements GroupStep {}
+
+    /** The part of a killed server in the change. */
+    enum Role {
+        /** A voter that gets the leadership first. */
+        LEADER,
+        /** Any member, or the server that joins. */
+        ANY,
+        /** The server that joins, while it replays earlier changes. */
+        REPLAYING
+    }
+
     record Start(int server) implements GroupStep {}
 
     /** Waits until all rules hold. All servers are running. */

@@ -2,17 +2,17 @@ package io.filereplication.groups;
 
 import java.util.List;
 import java.util.SortedSet;
-import java.util.TreeSet;
+import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.stream.Stream;
 
-/** The members of one group according to the program. A deleted group keeps its last members. Not thread-safe. */
+/** The members of one group according to the program. A deleted group keeps its last members. One thread changes it. */
 final class Layout {
     final SortedSet<Integer> voters;
-    final SortedSet<Integer> listeners = new TreeSet<>();
+    final SortedSet<Integer> listeners = new ConcurrentSkipListSet<>();
     boolean isDeleted;
 
     Layout(List<Integer> voters) {
-        this.voters = new TreeSet<>(voters);
+        this.voters = new ConcurrentSkipListSet<>(voters);
     }
 
     List<Integer> members() {

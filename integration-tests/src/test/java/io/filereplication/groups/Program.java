@@ -6,6 +6,7 @@ import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.disk.Trees;
 import io.filereplication.plugin.MemberChangeException;
+import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -20,7 +21,9 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 import java.util.stream.IntStream;
+import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.Message;
@@ -56,7 +59,7 @@ final class Program {
         /** The acknowledged files of the earlier groups with this id. */
         final Set<String> earlierFiles = new HashSet<>();
 
-        int writes;
+        volatile int writes;
 
         Group(RaftGroupId id, List<Integer> voters) {
             this.id = id;
@@ -68,7 +71,7 @@ final class Program {
         this.directory = directory;
         hasFiles = habits.hasFiles();
         servers = IntStream.range(0, GroupPlan.SERVERS)
-                .mapToObj(number -> new MultiGroupServer(number, directory, habits))
+                .mapToObj(number -> new MultiGroupServer(number, directory, habits, FreePorts.next(), FreePorts.next()))
                 .toList();
     }
 
@@ -191,8 +194,12 @@ final class Program {
 
     /** Ratis starts each group whose directory it finds, so the program removes such groups again. */
     private void restart(int number) throws IOException {
+        servers.get(number).start();
+        removeLeftGroups(number);
+    }
+
+    void removeLeftGroups(int number) throws IOException {
         MultiGroupServer server = servers.get(number);
-        server.start();
         for (Group group : groups) {
             if (!group.layout.livesOn(number) && Files.exists(server.directoryOf(group.id))) {
                 server.remove(group.id, true);
@@ -208,19 +215,25 @@ final class Program {
         write(group);
     }
 
+    /** The lock keeps the numbers of concurrent writes in order. */
     void write(Group group) {
-        Message number = Message.valueOf(Integer.toString(++group.writes));
-        sendToLeader(
-                "accepts a write",
-                group,
-                membersOf(group),
-                raft -> raft.submitClientRequestAsync(RaftClientRequest.newBuilder()
-                        .setClientId(ClientId.randomId())
-                        .setServerId(raft.getId())
-                        .setGroupId(group.id)
-                        .setMessage(number)
-                        .setType(RaftClientRequest.writeRequestType())
-                        .build()));
+        synchronized (group) {
+            int next = group.writes + 1;
+            group.writes = next;
+            Message number = Message.valueOf(Integer.toString(next));
+            sendToLeader(
+                    "accepts a write",
+                    group,
+                    () -> membersOf(group),
+                    raft -> raft.submitClientRequestAsync(RaftClientRequest.newBuilder()
+                            .setClientId(ClientId.randomId())
+                            .setServerId(raft.getId())
+                            .setGroupId(group.id)
+                            .setMessage(number)
+                            .setType(RaftClientRequest.writeRequestType())
+                            .build()),
+                    client -> client.io().send(number));
+        }
     }
 
     private void configure(Group group, List<MultiGroupServer> candidates) {
@@ -229,27 +242,44 @@ final class Program {
         sendToLeader(
                 "changes its members",
                 group,
-                candidates,
-                raft -> raft.setConfigurationAsync(new SetConfigurationRequest(
-                        ClientId.randomId(), raft.getId(), group.id, 1, voters, listeners)));
+                () -> candidates,
+                raft -> raft.setConfigurationAsync(
+                        new SetConfigurationRequest(ClientId.randomId(), raft.getId(), group.id, 1, voters, listeners)),
+                client -> client.admin().setConfiguration(voters, listeners));
     }
 
     private static void sendToLeader(
             String purpose,
             Group group,
-            List<MultiGroupServer> candidates,
-            CheckedFunction<RaftServer, CompletableFuture<RaftClientReply>, IOException> request) {
+            Supplier<List<MultiGroupServer>> candidates,
+            CheckedFunction<RaftServer, CompletableFuture<RaftClientReply>, IOException> request,
+            CheckedFunction<RaftClient, RaftClientReply, IOException> remoteRequest) {
         GroupChecks.await("Rule 1: " + group.id + " " + purpose, () -> {
-            for (MultiGroupServer server : candidates) {
-                var state = server.raft().getDivision(group.id).getInfo();
-                if (state.isAlive() && state.isLeaderReady()) {
+            List<MultiGroupServer> all = candidates.get();
+            for (MultiGroupServer server : all) {
+                var state = server.isRemote()
+                        ? null
+                        : server.raft().getDivision(group.id).getInfo();
+                if (state != null && state.isAlive() && state.isLeaderReady()) {
                     RaftClientReply reply = request.apply(server.raft()).get(REPLY_TIMEOUT_SECONDS, TimeUnit.SECONDS);
                     assertThat(reply.isSuccess()).as("%s", reply).isTrue();
                     return;
                 }
             }
-            throw new AssertionError("There is no leader");
+            assertThat(all)
+                    .as("There is no leader")
+                    .anyMatch(server -> server.isRemote() && server.accepts(group.id, remoteRequest));
         });
+    }
+
+    void tryPut(Group group) {
+        try {
+            if (hasFiles) {
+                put(nextWriter(group), group);
+            }
+        } catch (Exception e) {
+            // Only an acknowledged put counts.
+        }
     }
 
     void awaitPut(Group group) {
