@@ -184,7 +184,7 @@ public final class PrivateAccess {
             "pause writes until that member has caught up",
             method("StateMachineUpdater", "shouldTakeSnapshot", boolean.class));
 
-    static final PrivateAccess REMOVED_LEADER = new PrivateAccess(
+    static final PrivateAccess REMOVED_LEADER = onLeader(
             "a leader that has removed itself may hang while it closes its group",
             "transfer the leadership before you remove the leader",
             method("LeaderStateImpl", "checkAndUpdateConfiguration", void.class),

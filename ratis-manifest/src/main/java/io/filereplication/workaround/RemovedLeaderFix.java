@@ -1,48 +1,75 @@
 package io.filereplication.workaround;
 
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.leader.LogAppender;
 import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Ends a deadlock of Ratis 3.3.0. A leader that has removed itself closes its group while it holds the group's lock. As
- * its last step, it waits up to a day for the running requests, although a write among them needs that lock. The
- * removal of the group from the server would wait just as long. An interrupt makes Ratis skip the wait, and the write
- * then fails.
+ * Ends two deadlocks of Ratis 3.3.0. A leader that has removed itself closes its group while it holds the group's lock,
+ * and the removal of the group from the server waits for that close.
+ *
+ * <ul>
+ *   <li>The close first waits for the appenders, although one whose follower needs a snapshot waits for that lock. The
+ *       fix reports the appenders as stopped, and they end after the close.
+ *   <li>Its last step waits up to a day for the running requests, although a write among them needs that lock. An
+ *       interrupt makes Ratis skip the wait, and the write then fails.
+ * </ul>
  *
  * <p>One object watches one group. Thread-safe.
  */
 public final class RemovedLeaderFix {
     /** The server forgets a group before its removal waits for the close. */
     private volatile RaftServer.@Nullable Division watched;
+    /** The group forgets its appenders before it waits for them. */
+    private volatile List<LogAppender> appenders = List.of();
 
     /** Call this about once a second, with null if the server lacks the group. Never blocks. */
     public void apply(RaftServer.@Nullable Division served) {
         RaftServer.Division division = served != null ? served : watched;
         watched = division;
-        if (division == null || division.getInfo().getLifeCycleState() != LifeCycle.State.CLOSING) {
+        if (division == null) {
             return;
         }
+        PrivateAccess.REMOVED_LEADER.use(division, ratis -> {
+            List<LogAppender> present = ratis.appenders(division);
+            if (division.getInfo().getLifeCycleState() == LifeCycle.State.CLOSING) {
+                releaseClose(division);
+            } else {
+                appenders = present;
+            }
+        });
+    }
+
+    private void releaseClose(RaftServer.Division division) {
         Thread[] threads = new Thread[division.getThreadGroup().activeCount()];
         int count = division.getThreadGroup().enumerate(threads);
         for (int i = 0; i < count; i++) {
-            if (threads[i].getName().startsWith(division.getMemberId() + "-") && awaitsRequests(threads[i], division)) {
+            boolean isOwn = threads[i].getName().startsWith(division.getMemberId() + "-");
+            StackTraceElement step = isOwn ? stepOfClose(threads[i], division) : null;
+            // The other steps write to the disk, and must not be interrupted.
+            if (step != null && isFrameOf("shutdownAndWait", step)) {
                 threads[i].interrupt();
+            } else if (step != null && step.getClassName().equals(CompletableFuture.class.getName())) {
+                appenders.forEach(appender -> appender.stopAsync().complete(null));
             }
         }
     }
 
-    /** The earlier steps of the close write to the disk, and must not be interrupted. */
-    private static boolean awaitsRequests(Thread thread, RaftServer.Division division) {
+    /** Returns the call that the group is in, or null unless {@code thread} closes the group of a removed leader. */
+    private static @Nullable StackTraceElement stepOfClose(Thread thread, RaftServer.Division division) {
         StackTraceElement[] frames = thread.getStackTrace();
-        for (int i = 1; i < frames.length; i++) {
-            if (frames[i].getClassName().equals(division.getClass().getName())) {
-                return isFrameOf("shutdownAndWait", frames[i - 1])
-                        && Stream.of(frames).anyMatch(frame -> isFrameOf("checkAndUpdateConfiguration", frame));
+        if (Stream.of(frames).anyMatch(frame -> isFrameOf("checkAndUpdateConfiguration", frame))) {
+            for (int i = 1; i < frames.length; i++) {
+                if (frames[i].getClassName().equals(division.getClass().getName())) {
+                    return frames[i - 1];
+                }
             }
         }
-        return false;
+        return null;
     }
 
     private static boolean isFrameOf(String method, StackTraceElement frame) {
