@@ -40,17 +40,6 @@ public record MemberRequests(
 
     private static final ByteString NODE_STATUS = StatusMessages.request(null);
 
-    /** Creates handlers that ignore a {@link RemovalNotice}, and report no arrivals. */
-    public MemberRequests(
-            LocalStatus status,
-            Function<NodeId, MemberLog> log,
-            Function<JoinRequest, JoinReply> joins,
-            Supplier<@Nullable TermReport> term,
-            Function<StatusRequestProto, ByteString> emptyTrash,
-            Supplier<ReachReport> reach) {
-        this(status, log, joins, term, emptyTrash, reach, () -> StatusMessages.UNKNOWN_REQUEST, leader -> 0);
-    }
-
     /** Returns true for the requests that the groups of a server share. They change nothing. */
     public static boolean isPoll(ByteString request) {
         StatusRequestProto parsed = request.size() > MAX_POLL_BYTES ? null : StatusMessages.parseRequest(request);

@@ -51,16 +51,6 @@ public final class RaftHealth {
     private final BooleanSupplier isRemoved;
     private final WorkerFailure workers;
 
-    /** Creates an instance for a node that learns of its removal only from its own log. */
-    public RaftHealth(
-            RaftGroupId group,
-            Supplier<@Nullable RaftServer> server,
-            Supplier<Optional<io.filereplication.Problem>> exclusion,
-            BooleanSupplier isJoining,
-            Ticker time) {
-        this(group, server, exclusion, isJoining, () -> false, new WorkerFailure(), time);
-    }
-
     /**
      * @param server returns null until the server runs
      * @param exclusion returns the reason why the group sends this node no entries, with the way out

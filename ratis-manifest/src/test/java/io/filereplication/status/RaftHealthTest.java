@@ -3,6 +3,7 @@ package io.filereplication.status;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.Problem.Code;
+import io.filereplication.time.WorkerFailure;
 import java.io.IOException;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
@@ -56,8 +57,14 @@ class RaftHealthTest {
             });
         default -> throw new UnsupportedOperationException(method);
     });
-    private final RaftHealth health =
-            new RaftHealth(RaftGroupId.randomId(), () -> server, Optional::empty, () -> false, () -> nanos);
+    private final RaftHealth health = new RaftHealth(
+            RaftGroupId.randomId(),
+            () -> server,
+            Optional::empty,
+            () -> false,
+            () -> false,
+            new WorkerFailure(),
+            () -> nanos);
 
     private static <T> T fake(Class<T> type, Function<String, @Nullable Object> answers) {
         return type.cast(Proxy.newProxyInstance(
