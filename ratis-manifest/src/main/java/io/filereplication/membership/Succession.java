@@ -109,7 +109,7 @@ public final class Succession {
             });
         } else if (found == null) {
             pauseRounds = 0;
-        } else if (betterRounds >= Reachability.STABLE_ROUNDS && roundsToWait == 0) {
+        } else if (betterRounds >= Link.STABLE_ROUNDS && roundsToWait == 0) {
             pauseRounds = Math.min(MAX_PAUSE_ROUNDS, Math.max(MIN_PAUSE_ROUNDS, 2 * pauseRounds));
             roundsToWait = pauseRounds;
             var unused = transfer(found, "more voters can connect to it than to this node", false);

@@ -4,16 +4,17 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
-import io.filereplication.membership.Deliveries;
 import io.filereplication.membership.GroupKind;
 import io.filereplication.membership.Participation;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Reachability;
+import io.filereplication.membership.Reachability.Backlog;
+import io.filereplication.membership.Reachability.Heartbeat;
+import io.filereplication.membership.Reachability.Sample;
 import io.filereplication.membership.Succession;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.status.RaftHealth;
-import io.filereplication.status.Stall;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.stream.PortProbes;
 import io.filereplication.time.Timeouts;
@@ -21,16 +22,12 @@ import io.filereplication.workaround.CommitNoticeFix;
 import io.filereplication.workaround.StaleConnectionFix;
 import java.time.Duration;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -41,6 +38,7 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.TransferLeadershipRequest;
 import org.apache.ratis.rpc.CallId;
+import org.apache.ratis.server.DivisionProperties;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.raftlog.RaftLog;
@@ -78,22 +76,16 @@ final class GroupLeadership implements Succession.Raft {
     private final PortProbes portProbes;
     private final StaleConnectionFix staleConnections;
     private final Succession succession;
-    private final Deliveries deliveries;
     private final RaftHealth ratis;
     private final Supplier<Duration> writerWait;
     /** Closing the group does not wait for this thread. */
     private final Executor transfers;
-
-    /** For each member, how long the connection to it has had work without advancing. */
-    private final Map<NodeId, Stall> connections = new ConcurrentHashMap<>();
 
     private volatile boolean isStopping;
     /** From the last {@link #poll}, because looking it up blocks while the server adds the group. */
     private volatile RaftServer.@Nullable Division polled;
     /** The leader at the last {@link #poll}, or null if there was none. */
     private @Nullable RaftPeerId lastLeader;
-    /** The members for which entries waited when there last was a leader, so that elections do not hide a stall. */
-    private Map<NodeId, Long> receivers = Map.of();
 
     GroupLeadership(GroupContext context, Manifest manifest, GroupRaft raft) {
         SharedParts node = context.node();
@@ -113,7 +105,6 @@ final class GroupLeadership implements Succession.Raft {
                 this::connect,
                 () -> !isStopping && health.isFit() && raft.isVoting(),
                 () -> !isStopping && isFitForElection() && raft.mayVote());
-        deliveries = new Deliveries(context.self(), raft.client::send);
         writerWait = raft.writer::stalledFor;
         succession = new Succession(reachability, this, context.newLog());
         if (!RaftServerConfigKeys.Log.logMetadataEnabled(node.properties)) {
@@ -155,82 +146,57 @@ final class GroupLeadership implements Succession.Raft {
                 });
     }
 
+    private record Follower(long written, Heartbeat heartbeat) {}
+
     /** Returns the last index that each follower has written, or {@link #SILENT}. Empty unless this node leads. */
     static Map<NodeId, Long> followers(RaftServer.Division division) {
-        return followers(division, division.properties().maxRpcTimeoutMs());
+        Map<NodeId, Long> written = new HashMap<>();
+        readFollowers(division).forEach((id, follower) -> written.put(id, follower.written()));
+        return written;
     }
 
-    private static Map<NodeId, Long> followers(RaftServer.Division division, long maxSilenceMillis) {
+    private static Map<NodeId, Follower> readFollowers(RaftServer.Division division) {
         long[] written = division.getInfo().getFollowerMatchIndices();
         // Ratis uses the same order in both.
         List<ServerRpcProto> all =
                 division.getInfo().getRoleInfoProto().getLeaderInfo().getFollowerInfoList();
-        Map<NodeId, Long> followers = new HashMap<>();
+        Map<NodeId, Follower> followers = new HashMap<>();
         for (int i = 0; written != null && written.length == all.size() && i < written.length; i++) {
-            boolean isSilent = all.get(i).getLastRpcElapsedTimeMs() > maxSilenceMillis;
-            followers.put(RaftIds.nodeId(all.get(i).getId().getId()), isSilent ? SILENT : written[i]);
+            Heartbeat heartbeat = heartbeat(all.get(i).getLastRpcElapsedTimeMs(), division.properties());
+            followers.put(
+                    RaftIds.nodeId(all.get(i).getId().getId()),
+                    new Follower(heartbeat == Heartbeat.NONE ? SILENT : written[i], heartbeat));
         }
         return followers;
     }
 
-    /** Watches the entries that this node sends: to its followers, or as proposals to its leader. */
-    private void watchDeliveries(RaftServer.Division division) {
-        Map<NodeId, Long> followers = followers(division);
-        Set<NodeId> heard = new HashSet<>(reachability.replying());
-        Set<NodeId> unconnected = new HashSet<>(reachability.noLongerReplying());
-        unconnected.retainAll(followers.keySet());
-        followers.forEach((id, written) -> {
-            if (written != SILENT) {
-                heard.add(id);
-                reachability.onHeartbeat(id);
-            }
-        });
-        RaftPeerId leader = division.getInfo().getLeaderId();
-        if (division.getInfo().isLeader()) {
-            long flushed = division.getRaftLog().getFlushIndex();
-            followers.values().removeIf(written -> written >= flushed);
-            receivers = followers;
-        } else if (leader != null) {
-            receivers = writerWait.get().toSeconds() > 0 ? Map.of(RaftIds.nodeId(leader), SILENT) : Map.of();
+    private static Heartbeat heartbeat(long silenceMillis, DivisionProperties timeouts) {
+        if (silenceMillis > timeouts.maxRpcTimeoutMs()) {
+            return Heartbeat.NONE;
         }
-        deliveries.update(receivers, heard, unconnected, reachability.isLinkFull());
-        reachability.setEntriesBlocked(deliveries.blocked());
+        return silenceMillis > timeouts.minRpcTimeoutMs() ? Heartbeat.LATE : Heartbeat.TIMELY;
     }
 
-    /**
-     * Tests each connection on which entries, commits or votes do not advance, although its member replies on another.
-     */
+    /** Samples what this node sends: entries to its followers, or proposals to its leader. */
     private void watchConnections(RaftServer.Division division) {
-        Set<NodeId> replying = reachability.replying();
-        // The test takes an election timeout of its own, so it starts as soon as the follower may miss its leader.
-        Map<NodeId, Long> waiting = followers(division, division.properties().minRpcTimeoutMs());
-        waiting.entrySet()
-                .removeIf(each -> each.getValue() == SILENT
-                        ? !replying.contains(each.getKey()) && !isRunningListener(each.getKey())
-                        : isUpToDate(division, each.getKey(), each.getValue()));
-        if (division.getInfo().getLeaderId() == null) {
-            replying.forEach(voter -> waiting.put(voter, SILENT));
+        Map<NodeId, Sample> samples = new HashMap<>();
+        RaftPeerId leader = division.getInfo().getLeaderId();
+        if (leader != null && !division.getInfo().isLeader() && writerWait.get().toSeconds() > 0) {
+            samples.put(RaftIds.nodeId(leader), Sample.of(Backlog.PROPOSALS));
         }
-        connections.keySet().retainAll(waiting.keySet());
-        waiting.forEach((peer, position) -> {
-            Stall stall = connections.computeIfAbsent(peer, first -> new Stall());
-            long arrivals = deliveries.arrivals(peer);
-            int seconds = stall.update(position + arrivals, true);
-            // The pauses double, so that a handshake or a snapshot on a slow link gets its time.
-            if (seconds == 1 || (seconds >= 8 && Integer.bitCount(seconds) == 1)) {
-                // A follower that falls silent during the test has not advanced.
-                List<Long> unchanged = List.of(position + arrivals, SILENT + arrivals);
-                BooleanSupplier isStalled =
-                        () -> stall.equals(connections.get(peer)) && unchanged.contains(stall.position());
-                staleConnections.test(division, RaftIds.peerId(peer), isStalled);
-            }
-        });
+        readFollowers(division).forEach((id, follower) -> samples.put(id, sample(division.getRaftLog(), id, follower)));
+        reachability.observe(samples, leader != null, context.node().startPeriod.isActive());
+        reachability.forStalledConnections(
+                (id, isStalled) -> staleConnections.test(division, RaftIds.peerId(id), isStalled));
     }
 
-    /** Only a heartbeat announces the last commit, so a missing one shows a dead connection before the silence does. */
-    private boolean isUpToDate(RaftServer.Division division, NodeId follower, long written) {
-        RaftLog log = division.getRaftLog();
-        return written >= log.getFlushIndex() && commitIndex(follower) >= log.getLastCommittedIndex();
+    private Sample sample(RaftLog log, NodeId id, Follower follower) {
+        // A missing commit shows a dead connection before the silence does. The test of a connection takes an election
+        // timeout of its own, so it starts as soon as the follower may miss its leader.
+        boolean isLate = follower.heartbeat() == Heartbeat.LATE || commitIndex(id) < log.getLastCommittedIndex();
+        Backlog backlog =
+                follower.written() < log.getFlushIndex() ? Backlog.ENTRIES : isLate ? Backlog.HEARTBEAT : Backlog.NONE;
+        return new Sample(backlog, follower.heartbeat(), follower.written(), isRunningListener(id));
     }
 
     private boolean isRunningListener(NodeId member) {
@@ -258,13 +224,9 @@ final class GroupLeadership implements Succession.Raft {
         polled = division;
         if (division != null) {
             logNewLeader(division);
-            if (context.node().startPeriod.isActive()) {
-                connections.clear();
-            } else {
-                watchConnections(division);
-            }
+            watchConnections(division);
             if (context.kind().isFileGroup()) {
-                watchDeliveries(division);
+                reachability.probeEntries();
             }
         }
         participation.abstainFromVotes(isLogStuck() || reachability.isUnableToReplicate());

@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * @param emptyTrash handles the request to empty the trash
  * @param reach returns the voters to which this node can connect
  * @param removalNotice handles a {@link RemovalNotice}
- * @param arrivals see {@link DeliveryProbe#requestArrivals}
+ * @param arrivals see {@link StatusMessages#requestArrivals}
  */
 public record MemberRequests(
         LocalStatus status,
@@ -73,7 +73,7 @@ public record MemberRequests(
                     case REACH -> reach.get().encode();
                     case REMOVAL_NOTICE -> removalNotice.get();
                     case ARRIVALS_FROM ->
-                        DeliveryProbe.encodeArrivals(arrivals.applyAsLong(NodeId.of(parsed.getArrivalsFrom())));
+                        StatusMessages.encodeArrivals(arrivals.applyAsLong(NodeId.of(parsed.getArrivalsFrom())));
                     case REQUEST_NOT_SET -> StatusMessages.UNKNOWN_REQUEST;
                 });
     }

@@ -36,6 +36,13 @@ public record ReachReport(
     public static final ByteString REQUEST =
             StatusMessages.newRequest().setReach(true).build().toByteString();
 
+    /** The same request, which fills a packet of any usual size, including a jumbo frame. */
+    public static final ByteString LARGE_REQUEST = StatusMessages.newRequest()
+            .setReach(true)
+            .setPadding(ByteString.copyFrom(new byte[9_000]))
+            .build()
+            .toByteString();
+
     /** Returns true if either port of {@code voter} is blocked for this member. */
     public boolean isBlocked(NodeId voter) {
         return raftBlocked.contains(voter) || dataBlocked.contains(voter);

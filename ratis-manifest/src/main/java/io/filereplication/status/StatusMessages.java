@@ -68,6 +68,20 @@ public final class StatusMessages {
         return newRequest().setLogFor(requester.value()).build().toByteString();
     }
 
+    /** Encodes a request for a number that grows while the bytes of entries from {@code requester} arrive. */
+    public static ByteString requestArrivals(NodeId requester) {
+        return newRequest().setArrivalsFrom(requester.value()).build().toByteString();
+    }
+
+    public static ByteString encodeArrivals(long position) {
+        return NodeStatusProto.newBuilder().setArrivals(position).build().toByteString();
+    }
+
+    /** Returns 0 for the replies of builds up to 0.7.0. */
+    public static long decodeArrivals(ByteString reply) {
+        return parse(reply, "a count of arrivals").getArrivals();
+    }
+
     public static ByteString encode(JoinRequest request) {
         RaftPeer joining = request.peer();
         MemberProto.Builder member = MemberProto.newBuilder()

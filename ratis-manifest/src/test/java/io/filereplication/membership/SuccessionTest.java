@@ -5,11 +5,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.log.NodeLog;
-import io.filereplication.status.DeliveryProbe;
+import io.filereplication.membership.Reachability.Backlog;
+import io.filereplication.membership.Reachability.Sample;
 import io.filereplication.status.MemberTransport;
+import io.filereplication.status.StatusMessages;
 import io.filereplication.testing.CapturedLog;
 import java.io.IOException;
-import java.net.ConnectException;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashSet;
@@ -66,7 +67,6 @@ final class SuccessionTest {
         final int self;
         final Reachability reachability;
         final Succession succession;
-        final Deliveries deliveries;
         long arrivals;
 
         Node(int self) {
@@ -77,18 +77,17 @@ final class SuccessionTest {
                     voter -> connect(voter, Port.DATA),
                     () -> !ineligible.contains(self) && !catchingUp.contains(self),
                     () -> !ineligible.contains(self));
-            deliveries = new Deliveries(id(self), this::send);
             succession = new Succession(reachability, this, NodeLog.of(id(self), null, () -> 0));
         }
 
         void watchDeliveries() {
-            Set<NodeId> waiting = withPendingEntries.contains(self) ? others() : Set.of();
-            deliveries.update(
-                    waiting.stream().collect(Collectors.toMap(id -> id, id -> 7L)),
-                    reachability.replying(),
-                    Set.of(),
-                    false);
-            reachability.setEntriesBlocked(deliveries.blocked());
+            Sample sample = Sample.of(withPendingEntries.contains(self) ? Backlog.PROPOSALS : Backlog.NONE);
+            watch(others().stream().collect(Collectors.toMap(id -> id, id -> sample)));
+        }
+
+        void watch(Map<NodeId, Sample> samples) {
+            reachability.observe(samples, true, false);
+            reachability.probeEntries();
         }
 
         private CompletableFuture<Node> connect(NodeId voter, Port port) {
@@ -111,8 +110,8 @@ final class SuccessionTest {
             if (request.size() > 1_400 && droppingLargePackets.contains(new Route(self, number(member), Port.RAFT))) {
                 return CompletableFuture.failedFuture(new IOException("no reply"));
             }
-            if (request.equals(DeliveryProbe.requestArrivals(id(self))) && receivingSlowly.contains(number(member))) {
-                return CompletableFuture.completedFuture(DeliveryProbe.encodeArrivals(++arrivals));
+            if (request.equals(StatusMessages.requestArrivals(id(self))) && receivingSlowly.contains(number(member))) {
+                return CompletableFuture.completedFuture(StatusMessages.encodeArrivals(++arrivals));
             }
             return connect(member, Port.RAFT)
                     .thenApply(node -> withOlderBuild.contains(node.self)
@@ -251,54 +250,10 @@ final class SuccessionTest {
     void aNodeWhoseEntriesMissOneVoterProbesTheOthersToo() {
         start(3);
         dropEntries(1, 2, 3);
-        Deliveries deliveries = nodes.get(1).deliveries;
         for (int round = 0; round < 25; round++) {
-            deliveries.update(Map.of(id(2), 7L), Set.of(id(2), id(3)), Set.of(), false);
+            nodes.get(1).watch(Map.of(id(2), Sample.of(Backlog.PROPOSALS)));
         }
-        assertThat(deliveries.blocked()).containsExactlyInAnyOrder(id(2), id(3));
-    }
-
-    @Test
-    void aVoterThatRepliesOnlyToHeartbeatsIsDoubtedButItsPortIsNotBlocked() {
-        start(3);
-        Reachability reachability = nodes.get(1).reachability;
-        block(1, 2, Port.RAFT);
-        for (int round = 0; round < 10; round++) {
-            reachability.onHeartbeat(id(2));
-            reachability.probe(true);
-        }
-        assertThat(reachability.noLongerReplying()).containsExactly(id(2));
-        assertThat(reachability.report().raftBlocked()).isEmpty();
-
-        blocked.clear();
-        reachability.probe(true);
-        assertThat(reachability.noLongerReplying()).isEmpty();
-    }
-
-    @Test
-    void confirmationsDoNotHideAVoterToWhichNoNewConnectionWorks() {
-        start(3);
-        dropEntries(1, 2, 3);
-        Deliveries deliveries = nodes.get(1).deliveries;
-
-        for (long index = 0; index < 10; index++) {
-            assertThat(deliveries.blocked()).isEmpty();
-            deliveries.update(Map.of(id(2), index, id(3), index), Set.of(id(2), id(3)), Set.of(id(2)), false);
-        }
-
-        assertThat(deliveries.blocked()).containsExactly(id(2));
-    }
-
-    /** With a long election timeout, Ratis counts such a voter as heard for more than ten seconds. */
-    @Test
-    void aVoterThatHasJustGoneDownIsNotBlamedOnTheNetwork() {
-        Deliveries deliveries = new Deliveries(
-                id(1), (member, request) -> CompletableFuture.failedFuture(new IOException(new ConnectException())));
-
-        for (int round = 0; round < 30; round++) {
-            deliveries.update(Map.of(id(2), 7L), Set.of(id(2)), Set.of(), false);
-            assertThat(deliveries.blocked()).isEmpty();
-        }
+        assertThat(nodes.get(1).reachability.report().entriesBlocked()).containsExactlyInAnyOrder(id(2), id(3));
     }
 
     @Test
