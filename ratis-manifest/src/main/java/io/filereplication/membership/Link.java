@@ -25,6 +25,9 @@ import org.jspecify.annotations.Nullable;
  *   <li>It refuses the connection of that probe, so it has just gone down.
  * </ul>
  *
+ * <p>That verdict needs evidence, because Ratis counts a paused member as heard for an election timeout. A round counts
+ * only shortly after a reply, and a reply must have arrived while a large probe was pending.
+ *
  * <p>Time is counted in rounds of about a second, so a pause of this process does not make its peers look unreachable.
  * Thread-safe. Does no I/O.
  */
@@ -46,6 +49,8 @@ final class Link {
     private static final int BLOCKED_ENTRIES_ROUNDS_OF_FULL_LINK = 30;
     /** Limits the share of the large probes on a slow link, for example while the member fetches a snapshot. */
     private static final int PAUSE_ROUNDS = 10;
+    /** A round of waiting entries counts only if the last reply is no older than this. */
+    private static final int RECENT_REPLY_ROUNDS = 3;
     /** A member that sends nothing for longer is down or cut off, which the status reports separately. */
     private static final int MAX_SILENT_ROUNDS = 20;
 
@@ -131,7 +136,13 @@ final class Link {
     /** Rounds since the entries last showed a sign of progress. Negative during the pause after a probe. */
     private int stalledRounds;
 
+    /**
+     * Rounds since the last reply to a small request or a heartbeat. A reply sets it to -1 until the round is counted.
+     */
     private int silentRounds;
+    /** True if such a reply has arrived during this stall, while a large probe was pending. */
+    private boolean isProbeOvertaken;
+
     private boolean wasBlocked;
 
     /** The index that the member has confirmed on Ratis's connection, unless its heartbeats are late. */
@@ -150,8 +161,8 @@ final class Link {
     synchronized Verdict verdict(boolean isLinkFull) {
         // A Raft port that replies to heartbeats is not blocked, even if the probes time out.
         boolean isOnlyHeard = raft.state() == State.BLOCKED && sample.heartbeat() != Heartbeat.NONE;
-        boolean isBlocked = wasBlocked
-                || stalledRounds >= (isLinkFull ? BLOCKED_ENTRIES_ROUNDS_OF_FULL_LINK : BLOCKED_ENTRIES_ROUNDS);
+        int limit = isLinkFull ? BLOCKED_ENTRIES_ROUNDS_OF_FULL_LINK : BLOCKED_ENTRIES_ROUNDS;
+        boolean isBlocked = wasBlocked || (isProbeOvertaken && stalledRounds >= limit);
         return new Verdict(
                 member,
                 isOnlyHeard ? State.DOUBTFUL : raft.state(),
@@ -199,7 +210,7 @@ final class Link {
         if (backlog != Backlog.VOTES) { // so that elections do not hide a stall
             entriesWait = backlog == Backlog.ENTRIES || backlog == Backlog.PROPOSALS;
         }
-        boolean isTimely = next.heartbeat() == Heartbeat.TIMELY;
+        boolean isTimely = next.heartbeat() == Heartbeat.FRESH || next.heartbeat() == Heartbeat.TIMELY;
         boolean hasWork = !isStarting
                 && backlog != Backlog.NONE
                 && backlog != Backlog.PROPOSALS
@@ -224,22 +235,24 @@ final class Link {
      * @param isSuspect true if the entries to some member are blocked. The fault may be in this node's own link,
      *     although this member has had only small entries so far
      */
-    synchronized Set<Probe> countEntriesRound(boolean isSuspect, boolean isLinkFull) {
+    synchronized Set<Probe> countEntriesRound(boolean isMember, boolean isSuspect, boolean isLinkFull) {
         boolean isHeard = raft.state() == State.OPEN || sample.heartbeat() != Heartbeat.NONE;
         // The member replies only on Raft's open connections. TLS handshakes may be too large for its link, so that it
         // can neither propose entries nor report that. Its confirmations prove nothing.
         boolean isUnconnected = isHeard && raft.hasResponded() && raft.state() != State.OPEN;
-        silentRounds = isHeard ? 0 : silentRounds + 1;
+        silentRounds = sample.heartbeat() == Heartbeat.FRESH ? 0 : silentRounds + 1;
         boolean isWatched = wasBlocked || entriesWait || isUnconnected || (isSuspect && isHeard);
         Set<Probe> due = EnumSet.noneOf(Probe.class);
-        if (!isWatched || silentRounds > MAX_SILENT_ROUNDS) {
+        if (!isMember || !isWatched || silentRounds > MAX_SILENT_ROUNDS) {
             confirmed = NO_INDEX;
             stalledRounds = 0;
             wasBlocked = false;
         } else if (isHeard) {
             boolean hasAdvanced = entriesWait && !isUnconnected && sample.confirmed() > confirmed;
             confirmed = hasAdvanced ? sample.confirmed() : confirmed;
-            stalledRounds = hasAdvanced ? 0 : stalledRounds + 1;
+            stalledRounds = hasAdvanced ? 0 : stalledRounds + (silentRounds <= RECENT_REPLY_ROUNDS ? 1 : 0);
+            isProbeOvertaken = stalledRounds > DOUBTFUL_ENTRIES_ROUNDS
+                    && (isProbeOvertaken || (silentRounds == 0 && pending.contains(Probe.LARGE)));
             State entries = verdict(isLinkFull).entries();
             wasBlocked = entries == State.BLOCKED;
             if (entriesWait && !hasAdvanced) {
@@ -264,6 +277,7 @@ final class Link {
     synchronized void onReport(@Nullable ReachReport latest) {
         raft = new Port(true, 0);
         report = latest;
+        silentRounds = -1;
     }
 
     synchronized void onDataPortResponse() {
@@ -277,6 +291,7 @@ final class Link {
             connectionProgress++;
         }
         arrivedBytes = bytes;
+        silentRounds = -1;
     }
 
     synchronized void onLargeProbeEnd(@Nullable Throwable failure) {

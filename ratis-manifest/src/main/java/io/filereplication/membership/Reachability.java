@@ -76,8 +76,9 @@ public final class Reachability {
         VOTES
     }
 
-    /** The age of a follower's last reply: within the minimum election timeout, within the maximum, or older. */
+    /** The age of a follower's last reply: up to a round, the minimum election timeout, the maximum, or older. */
     public enum Heartbeat {
+        FRESH,
         TIMELY,
         LATE,
         NONE
@@ -119,11 +120,16 @@ public final class Reachability {
         });
     }
 
-    /** Probes the members whose entries do not advance. */
-    public void probeEntries() {
+    /**
+     * Probes the members whose entries do not advance.
+     *
+     * @param members the nodes to which a probe can be sent. A node that is still catching up to join is not one of
+     *     them
+     */
+    public void probeEntries(Set<NodeId> members) {
         boolean isSuspect = !entriesBlocked().isEmpty();
-        links.forEach(
-                (id, link) -> link.countEntriesRound(isSuspect, isLinkFull).forEach(probe -> send(id, probe)));
+        links.forEach((id, link) -> link.countEntriesRound(members.contains(id), isSuspect, isLinkFull)
+                .forEach(probe -> send(id, probe)));
     }
 
     /**

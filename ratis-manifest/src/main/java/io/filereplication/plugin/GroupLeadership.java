@@ -59,6 +59,8 @@ final class GroupLeadership implements Succession.Raft {
     private static final long MIN_TRANSFER_MILLIS = 1_500;
 
     private static final long MAX_TRANSFER_MILLIS = 5_000;
+    /** The interval of {@link #poll}. */
+    private static final long ROUND_MILLIS = 1_000;
     /** The position of a member that Ratis does not hear. Below each log index. */
     private static final long SILENT = -2;
     /** A member counts as heard for this long after its last message. */
@@ -77,6 +79,7 @@ final class GroupLeadership implements Succession.Raft {
     private final StaleConnectionFix staleConnections;
     private final Succession succession;
     private final RaftHealth ratis;
+    private final MemberTransport client;
     private final Supplier<Duration> writerWait;
     /** Closing the group does not wait for this thread. */
     private final Executor transfers;
@@ -95,13 +98,14 @@ final class GroupLeadership implements Succession.Raft {
         this.participation = raft.participation;
         this.health = raft.health;
         this.ratis = raft.ratis;
+        this.client = raft.client;
         this.parameters = node.parameters;
         this.portProbes = node.portProbes;
         this.staleConnections = node.staleConnections;
         transfers = node.applicationThreads.newExecutor(context.name() + "-transfer", 1);
         reachability = new Reachability(
                 context.self(),
-                MemberTransport.of(context.self(), this::probedVoters, raft.client::send, raft.client::poll),
+                MemberTransport.of(context.self(), this::probedVoters, client::send, client::poll),
                 this::connect,
                 () -> !isStopping && health.isFit() && raft.isVoting(),
                 () -> !isStopping && isFitForElection() && raft.mayVote());
@@ -174,7 +178,10 @@ final class GroupLeadership implements Succession.Raft {
         if (silenceMillis > timeouts.maxRpcTimeoutMs()) {
             return Heartbeat.NONE;
         }
-        return silenceMillis > timeouts.minRpcTimeoutMs() ? Heartbeat.LATE : Heartbeat.TIMELY;
+        if (silenceMillis > timeouts.minRpcTimeoutMs()) {
+            return Heartbeat.LATE;
+        }
+        return silenceMillis > ROUND_MILLIS ? Heartbeat.TIMELY : Heartbeat.FRESH;
     }
 
     /** Samples what this node sends: entries to its followers, or proposals to its leader. */
@@ -226,7 +233,7 @@ final class GroupLeadership implements Succession.Raft {
             logNewLeader(division);
             watchConnections(division);
             if (context.kind().isFileGroup()) {
-                reachability.probeEntries();
+                reachability.probeEntries(client.others());
             }
         }
         participation.abstainFromVotes(isLogStuck() || reachability.isUnableToReplicate());

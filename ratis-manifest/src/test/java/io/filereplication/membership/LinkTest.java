@@ -67,6 +67,8 @@ final class LinkTest {
         REFUSED,
         FAILS,
         LISTENER,
+        /** The node catches up, and is not yet in the configuration. */
+        JOINING,
         STARTING,
         FULL,
         /** The entries to another member are blocked. */
@@ -95,7 +97,8 @@ final class LinkTest {
         if (link.verdict(isLinkFull).needsConnectionTest()) {
             connectionTests.add(round);
         }
-        Set<Probe> due = link.countEntriesRound(facts.contains(Fact.SUSPECT), isLinkFull);
+        Set<Probe> due =
+                link.countEntriesRound(!facts.contains(Fact.JOINING), facts.contains(Fact.SUSPECT), isLinkFull);
         isProbePending |= due.contains(Probe.LARGE) && link.begin(Probe.LARGE);
         if (due.contains(Probe.ARRIVALS) && (facts.contains(Fact.REPLIES) || facts.contains(Fact.RECEIVES))) {
             arrivedBytes += facts.contains(Fact.RECEIVES) ? 1 : 0;
@@ -141,7 +144,7 @@ final class LinkTest {
     private static Heartbeat heartbeat(List<Fact> facts) {
         return first(
                 facts,
-                Map.of(Fact.BEAT, Heartbeat.TIMELY, Fact.QUIET, Heartbeat.TIMELY, Fact.LATE, Heartbeat.LATE),
+                Map.of(Fact.BEAT, Heartbeat.FRESH, Fact.QUIET, Heartbeat.TIMELY, Fact.LATE, Heartbeat.LATE),
                 Heartbeat.NONE);
     }
 
@@ -199,12 +202,20 @@ final class LinkTest {
             slow disk                     | 99 RAFT BEAT ENTRIES PASSES                              | OPEN
             starting server               | 99 RAFT BEAT ENTRIES REJECTED                            | OPEN
             killed                        | 1 RAFT BEAT; 99 QUIET ENTRIES REFUSED                    | OPEN
+            paused or switched off        | 1 RAFT BEAT; 15 QUIET ENTRIES                            | DOUBTFUL
+            paused during a probe         | 5 RAFT BEAT ENTRIES; 15 QUIET ENTRIES                    | DOUBTFUL
+            resumed                       | 3 BEAT ENTRIES; 15 QUIET ENTRIES; 3 BEAT ENTRIES         | DOUBTFUL
+            no probe is pending           | 99 RAFT BEAT ENTRIES FAILS                               | DOUBTFUL
+            only earlier probes were late | 5 RAFT BEAT ENTRIES; 1 RAFT BEAT ENTRIES CONFIRMS FAILS; 99 RAFT BEAT ENTRIES FAILS | DOUBTFUL
+            rare heartbeats               | 1 BEAT ENTRIES; 3 QUIET ENTRIES; 1 BEAT ENTRIES; 3 QUIET ENTRIES; 1 BEAT ENTRIES; 2 QUIET ENTRIES | BLOCKED
+            slow join                     | 99 BEAT ENTRIES JOINING                                  | OPEN
+            just added                    | 99 BEAT ENTRIES JOINING; 10 BEAT ENTRIES                 | DOUBTFUL
             silent                        | 99 ENTRIES                                               | OPEN
             blocked without a backlog     | 11 RAFT BEAT ENTRIES; 99 RAFT                            | BLOCKED
             blocked despite confirmations | 11 RAFT BEAT ENTRIES; 99 RAFT BEAT ENTRIES CONFIRMS      | BLOCKED
             repaired                      | 11 RAFT BEAT ENTRIES; 1 RAFT PASSES                      | OPEN
             blocked, and silent for 20 s  | 11 BEAT ENTRIES; 20 ENTRIES                              | BLOCKED
-            blocked, and then down        | 11 BEAT ENTRIES; 21 ENTRIES                              | OPEN
+            blocked, and then down        | 11 BEAT ENTRIES; 21 QUIET ENTRIES                        | OPEN
             """)
     void entries(String name, String history, State entries) {
         Verdict verdict = after(history);

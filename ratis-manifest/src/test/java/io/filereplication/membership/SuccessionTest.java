@@ -67,6 +67,9 @@ final class SuccessionTest {
         final int self;
         final Reachability reachability;
         final Succession succession;
+        /** They time out at the end of the next round. */
+        final List<CompletableFuture<?>> lostRequests = new ArrayList<>();
+
         long arrivals;
 
         Node(int self) {
@@ -86,8 +89,11 @@ final class SuccessionTest {
         }
 
         void watch(Map<NodeId, Sample> samples) {
+            List<CompletableFuture<?>> earlier = List.copyOf(lostRequests);
+            lostRequests.clear();
             reachability.observe(samples, true, false);
-            reachability.probeEntries();
+            reachability.probeEntries(others());
+            earlier.forEach(request -> request.completeExceptionally(new IOException("no reply")));
         }
 
         private CompletableFuture<Node> connect(NodeId voter, Port port) {
@@ -108,7 +114,9 @@ final class SuccessionTest {
         @Override
         public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
             if (request.size() > 1_400 && droppingLargePackets.contains(new Route(self, number(member), Port.RAFT))) {
-                return CompletableFuture.failedFuture(new IOException("no reply"));
+                CompletableFuture<ByteString> lost = new CompletableFuture<>();
+                lostRequests.add(lost);
+                return lost;
             }
             if (request.equals(StatusMessages.requestArrivals(id(self))) && receivingSlowly.contains(number(member))) {
                 return CompletableFuture.completedFuture(StatusMessages.encodeArrivals(++arrivals));
@@ -252,6 +260,7 @@ final class SuccessionTest {
         dropEntries(1, 2, 3);
         for (int round = 0; round < 25; round++) {
             nodes.get(1).watch(Map.of(id(2), Sample.of(Backlog.PROPOSALS)));
+            nodes.get(1).reachability.probe(true);
         }
         assertThat(nodes.get(1).reachability.report().entriesBlocked()).containsExactlyInAnyOrder(id(2), id(3));
     }
