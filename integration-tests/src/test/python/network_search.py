@@ -1,4 +1,4 @@
-"""The seeded search of `network.py faults`. docs/internals/campaigns.md explains its three rules.
+"""The seeded search of `network.py faults`. docs/internals/campaigns.md explains its four rules.
 
 A seed starts three voters and a listener on the network of wire.c, and takes them through several episodes. It fixes the conditions and the
 files of each episode, but not the timing, the lost packets or the winners of elections.
@@ -14,6 +14,7 @@ import os
 import random
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import tempfile
@@ -22,6 +23,7 @@ from pathlib import Path
 
 SOURCES = Path(__file__).resolve().parents[2]
 RAFT, DATA = 6001, 6002
+PORT_NAMES = {RAFT: "Raft port", DATA: "data port"}
 VOTERS, LISTENER = (1, 2, 3), 4
 MEMBERS = (*VOTERS, LISTENER)
 ANY = 0
@@ -39,6 +41,12 @@ UNAPPLIED_ENTRIES, MAX_MISSED_CHANGES = 4, 300
 LONG_NAMES, SNAPSHOT_BYTES = 1000, 330_000
 # The status may lag behind the network, so a wrong claim counts only if this many samples in a row have it.
 WRONG_SAMPLES = 3
+# Ratis counts a silent member as heard for an election timeout. These exceed the 10 s after which its entries can count as blocked.
+LONG_ELECTION_TIMEOUTS = (8, 15)
+# Ratis closes a server after a pause of 60 s.
+PAUSE_SECONDS = (5, 15, 35)
+# The data port of a joining node has this rate for this long, which is too little for the snapshot.
+JOIN_MBIT, JOIN_SECONDS = 0.064, 25
 
 
 def run(*words):
@@ -78,11 +86,12 @@ class Limits:
     mbit: float
     round_trip: float
     loss_percent: float
+    long_election_timeout: float
 
     def election_timeout(self):
-        """The rule of docs/operations.md. A full link has the queue of wire.c's rules in both directions."""
+        """At least the rule of docs/operations.md. A full link has the queue of wire.c's rules in both directions."""
         loaded_round_trip = self.round_trip + (0.6 if self.mbit < 10 else 0)
-        return 1 + 3 * loaded_round_trip + 0.4 * self.loss_percent
+        return max(self.long_election_timeout, 1 + 3 * loaded_round_trip + 0.4 * self.loss_percent)
 
     def rsync_seconds(self, trees, snapshot_bytes):
         """Estimates the copies to the three other members, and one snapshot. Under loss, TCP's rate follows the formula of Mathis et al."""
@@ -140,6 +149,8 @@ class Cluster:
         self.home, self.commands, self.jars, self.is_embedded = home, commands, jars, is_embedded
         self.forces_snapshots = forces_snapshots
         self.processes = {}
+        self.trees = []
+        self.checked_bytes = dict.fromkeys(MEMBERS, 0)
         home.mkdir()
         commands.run("secret", "generate", home / "secret")
         for member in MEMBERS:
@@ -168,6 +179,16 @@ class Cluster:
     def kill(self, member):
         self.processes[member].kill()
         self.processes[member].wait()
+
+    def remove(self, member):
+        """Removes a stopped member, and erases its disk, so that it joins again at its next start."""
+        if not holds_by(time.time() + 120, lambda: self.command(1, "member", "remove", f"n{member}")[0]):
+            raise TimeoutError(f"n{member} has not been removed: {self.command(1, 'status')[1]}")
+        for path in (self.home / f"n{member}").iterdir():
+            if path.is_dir():
+                shutil.rmtree(path)
+            elif path.name not in ("secret", "node.properties"):
+                path.unlink()
 
     def close(self):
         for member in self.processes:
@@ -199,6 +220,20 @@ class Cluster:
     def installed_snapshots(self):
         return sum(len(re.findall("has installed snapshot|the leader's snapshot .* is in place", log.read_text())) for log in self.home.glob("*.log"))
 
+    def new_alarms(self):
+        """Yields the code, the two members, the port and the line of each blocked link that has been logged since the last call."""
+        for member in MEMBERS:
+            with open(self.home / f"n{member}.log", "rb") as log:
+                log.seek(self.checked_bytes[member])
+                text = log.read().rpartition(b"\n")[0]
+            self.checked_bytes[member] += len(text)
+            for line in text.decode(errors="replace").splitlines():
+                if found := re.search(r"n(\d) gets no log entries from n(\d)", line):
+                    yield "entries_blocked", frozenset(map(int, found.groups())), RAFT, line
+                elif found := re.search(r"A port is blocked: .*?\bn(\d)", line):
+                    ends = frozenset((member, int(found[1])))
+                    yield from (("port_blocked", ends, port, line) for port, name in PORT_NAMES.items() if name in line)
+
     def log_start(self, member):
         """Returns the first index in the log of the file group, which is the only group with snapshots."""
         groups = {snapshot.parents[1] for snapshot in (self.home / f"n{member}").glob("*/*/sm/snapshot.*")}
@@ -217,14 +252,22 @@ class Episode:
         self.violations = []
         self.rules = []
         self.cut_off = None
+        self.paused, self.pause_seconds = None, 0
+        self.joins = False
+        # The alarms that the fault explains, in the form of Cluster.new_alarms.
+        self.causes = set()
         self.is_over = False
         # The seed chooses among roles, because it cannot choose the leader.
         self.roles = sorted(MEMBERS, key=lambda member: cluster.status(member).get("role") != "leader")
         self.trees = {voter: self.random.choice(TREES) for voter in self.roles[:3]}
         self.returning = self.random.choice([None] * (0 if cluster.forces_snapshots else 6) + self.roles[1:])
-        self.bound = 30 + 3 * limits.rsync_seconds(self.trees.values(), SNAPSHOT_BYTES if cluster.forces_snapshots else 0)
+        cluster.trees += self.trees.values()
+        # Finding that a leader is gone, and a split vote, each take up to the maximum election timeout.
+        self.bound = (30 + 3 * limits.rsync_seconds(self.trees.values(), SNAPSHOT_BYTES if cluster.forces_snapshots else 0)
+                      + 4 * limits.long_election_timeout)
         self.slow_down_links()
-        self.fault = self.random.choice([lambda: "no further fault", self.break_links, self.break_links, self.break_connections])()
+        faults = [lambda: "no further fault", self.break_links, self.break_links, self.break_connections, self.pause]
+        self.fault = self.random.choice(faults + [self.join_slowly] * (3 if cluster.forces_snapshots and not cluster.is_embedded else 0))()
 
     def log(self, text):
         print(time.strftime("%T"), f"{self.name}: {text}", flush=True)
@@ -249,6 +292,14 @@ class Episode:
         broken = self.random.choice([[outbound, inbound], [outbound], [inbound]])
         self.rules += broken
         self.cut_off = victim if other == ANY else None
+        for peer in MEMBERS if other == ANY else [other]:
+            ends = frozenset((victim, peer))
+            if outbound.port != DATA:
+                self.causes.add(("port_blocked", ends, RAFT))
+            if outbound.port != DATA and "mtu" in damage:
+                self.causes.add(("entries_blocked", ends, RAFT))
+            if outbound.port != RAFT and "mtu" not in damage:
+                self.causes.add(("port_blocked", ends, DATA))
         return f"{damage} on " + ", ".join(f"{rule.source or '*'}->{rule.target or '*'}:{rule.port or '*'}" for rule in broken)
 
     def break_connections(self):
@@ -256,10 +307,36 @@ class Episode:
         share = self.random.choice([0.3, 0.6, 1])
         damages = [{"loss_percent": 100}, {"loss_percent": 100}, {"mtu": 1400}, {"mbit": self.limits.mbit}]
         for member in self.roles:
-            for port, peer, _ in connections(member):
+            for port, peer, peer_port in connections(member):
                 if self.random.random() < share:
-                    self.rules += Rule(member, peer, port, **self.random.choice(damages)).both_ways()
+                    damage = self.random.choice(damages)
+                    self.rules += Rule(member, peer, port, **damage).both_ways()
+                    if peer_port == RAFT and "mbit" not in damage:
+                        self.causes |= {(code, frozenset((member, peer)), RAFT) for code in ("port_blocked", "entries_blocked")}
         return f"{share:.0%} of the connections damaged"
+
+    def pause(self):
+        self.paused = self.random.choice([member for member in self.roles if member != self.returning])
+        self.pause_seconds = self.random.choice(PAUSE_SECONDS)
+        self.bound += self.pause_seconds
+        return f"n{self.paused} is paused for {self.pause_seconds} s"
+
+    def join_slowly(self):
+        """Replaces the listener with an empty one, which needs the snapshot and all files."""
+        self.returning, self.joins = LISTENER, True
+        self.bound += JOIN_SECONDS + self.limits.rsync_seconds(self.cluster.trees, 0)
+        return f"n{LISTENER} joins slowly"
+
+    def run_passing_fault(self, wire):
+        if self.paused:
+            process = self.cluster.processes[self.paused]
+            process.send_signal(signal.SIGSTOP)
+            time.sleep(self.pause_seconds)
+            process.send_signal(signal.SIGCONT)
+        elif self.joins:
+            wire.apply([*self.rules, Rule(ANY, LISTENER, DATA, mbit=JOIN_MBIT)])
+            time.sleep(JOIN_SECONDS)
+            wire.apply(self.rules)
 
     def write(self, member, directory, tree, deadline):
         """Repeats a failed change, as a client would. Returns true if it has succeeded in time."""
@@ -286,7 +363,7 @@ class Episode:
                 elif problem["code"] == "port_blocked" and other == member:
                     peer = int(problem["facts"]["members"][1:])
                     ends = (peer, member) if "of this node" in problem["sentence"] else (member, peer)
-                    yield from ((*ends, port) for port, name in ((RAFT, "Raft port"), (DATA, "data port")) if name in problem["sentence"])
+                    yield from ((*ends, port) for port, name in PORT_NAMES.items() if name in problem["sentence"])
 
     def watch_status(self, member):
         """Compares the status with the kernel's counters. Only a connection that outlasts the samples counts, so a failing handshake does not."""
@@ -303,6 +380,11 @@ class Episode:
                             self.violated(f"rule 3: n{source} gets bytes from n{target}:{port}, but n{member} says\n{self.describe(member)}")
                             return
             time.sleep(3)
+
+    def check_alarms(self, causes):
+        for code, ends, port, line in self.cluster.new_alarms():
+            if (code, ends, port) not in causes:
+                self.violated(f"rule 4: nothing has caused this {code}: {line}")
 
     def describe(self, member):
         return self.cluster.command(member, "status")[1][:2000]
@@ -345,21 +427,27 @@ class Episode:
             self.cluster.kill(self.returning)
             if not self.write_while_down():
                 self.violated("rule 1: the leader has not written while one member was down")
+        if self.joins:
+            self.cluster.remove(self.returning)
+        self.check_alarms(())
         term, snapshots = self.term(), self.cluster.installed_snapshots()
         wire.apply(self.rules)
         if self.returning:
             self.cluster.start(self.returning)
             holds_by(time.time() + 60, lambda: self.cluster.status(self.returning))
-        with concurrent.futures.ThreadPoolExecutor(3 * len(MEMBERS)) as pool:
+        with concurrent.futures.ThreadPoolExecutor(3 * len(MEMBERS) + 1) as pool:
             watchers = [pool.submit(self.watch_status, member) for member in MEMBERS]
             try:
                 begin = time.time()
+                passing = pool.submit(self.run_passing_fault, wire)
                 self.check_writes(pool, begin + self.bound)
                 written = time.time()
+                passing.result()
                 if not self.violations:
                     self.check_readiness(pool, begin + self.bound)
                 self.log(f"writes {written - begin:.0f} s, readiness {time.time() - written:.0f} s more, {self.term() - term} new terms, "
                          f"{self.cluster.installed_snapshots() - snapshots} snapshots")
+                self.check_alarms(self.causes)
             finally:
                 self.is_over = True
                 wire.apply([])
@@ -367,6 +455,8 @@ class Episode:
             watcher.result()
         if not holds_by(time.time() + self.bound, self.cluster.is_well):
             self.violated(f"rule 2: the group is not healthy after the repair\n{self.describe(1)}")
+        # TCP resumes each connection at a different time, so small messages can pass before the entries do.
+        self.check_alarms(self.causes | {("entries_blocked", ends, port) for _, ends, port in self.causes})
         return not self.violations
 
 
@@ -381,7 +471,8 @@ def search(builds, seeds):
     for selection in seeds:
         seed, _, only = selection.partition(".")
         choose = random.Random(seed).choice
-        limits = Limits(choose([0.256, 1, 4, 100]), choose([0, 0.04, 0.2, 0.6]), choose([0, 0, 1, 5]))
+        limits = Limits(choose([0.256, 1, 4, 100]), choose([0, 0.04, 0.2, 0.6]), choose([0, 0, 1, 5]),
+                        choose([0, 0, 0, *LONG_ELECTION_TIMEOUTS]))
         is_embedded, forces_snapshots = int(seed) % 2 == 1, int(seed) % 4 >= 2
         print(f"seed {seed}: {'embedded' if is_embedded else 'stand-alone'}, {limits}, election timeout {limits.election_timeout():.1f} s", flush=True)
         with contextlib.closing(Cluster(home / selection, commands, jars, is_embedded, limits.election_timeout(), forces_snapshots)) as cluster:
