@@ -49,6 +49,7 @@ public final class FaultyProxy implements AutoCloseable {
     private volatile Fault fault = Fault.NONE;
     private volatile long afterBytes;
     private volatile boolean dropsLargeRequests;
+    private volatile boolean stallsNewConnections;
     private volatile long requestNanosPerByte;
     private volatile int connectionsLeft;
     private volatile Callable<Boolean> mayReset = () -> true;
@@ -147,6 +148,11 @@ public final class FaultyProxy implements AutoCloseable {
         dropsLargeRequests = drops;
     }
 
+    /** Stalls each new connection, like a link whose MTU is too small for a TLS handshake. */
+    void stallNewConnections() {
+        stallsNewConnections = true;
+    }
+
     /** Limits the rate of each connection towards the server. */
     void limitRequests(int bytesPerSecond) {
         requestNanosPerByte = TimeUnit.SECONDS.toNanos(1) / bytesPerSecond;
@@ -240,7 +246,7 @@ public final class FaultyProxy implements AutoCloseable {
         private final Socket server;
         private final boolean isSpared;
         private final AtomicLong passed = new AtomicLong();
-        private volatile Fault met = Fault.NONE;
+        private volatile Fault met = stallsNewConnections ? Fault.STALL : Fault.NONE;
         private volatile @Nullable String fatalText;
 
         Link(Socket client, Socket server, boolean isSpared) {

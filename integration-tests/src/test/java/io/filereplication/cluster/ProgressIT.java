@@ -8,6 +8,7 @@ import io.filereplication.FilePath;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.log.Closer;
+import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.NodeStatus;
 import java.lang.reflect.Field;
 import java.lang.reflect.Proxy;
@@ -169,6 +170,24 @@ class ProgressIT {
         cluster.await(
                 "n1 leads again",
                 () -> sick.leads(cluster.id()) && withoutEntries(sick).isEmpty());
+    }
+
+    /** The large probe needs a connection of its own, so it never leaves the leader. */
+    @Test
+    void aLeaderGivesWayIfItsProbesHangInTheTlsHandshake() throws Exception {
+        cluster.members().forEach(member -> member.customize(FileReplicationNode.Builder::tlsFromSecret));
+        List<FaultyProxy> toFollowers = startBehindProxies(1).subList(1, 3);
+        Member sick = cluster.member(1);
+        cluster.await("n1 leads", () -> sick.leads(cluster.id()));
+
+        for (FaultyProxy port : toFollowers) {
+            port.stallNewConnections();
+            port.dropLargeRequests(true);
+        }
+        var unused = commitLargeEntry(sick, 12);
+
+        cluster.await("n1 names the followers", () -> withoutEntries(sick).equals(List.of("n2", "n3")));
+        cluster.await("n1 gives way", () -> !sick.leads(cluster.id()));
     }
 
     @Test
