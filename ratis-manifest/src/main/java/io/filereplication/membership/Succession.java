@@ -51,13 +51,35 @@ public final class Succession {
     private int roundsToWait;
     private boolean hadHandicap;
 
+    /** The reasons for which a leader hands over. */
+    public enum Reason {
+        STOPPING("this node is stopping"),
+        UNKNOWN_ENTRY("this release does not understand the log"),
+        ENTRIES_BLOCKED("its log entries reach no quorum"),
+        LOG_HANGS("the disk of the log hangs"),
+        BETTER_CONNECTED("more voters can connect to it than to this node"),
+        LEAVING("the leader will no longer be a voter"),
+        STAGING_TIMEOUT("a node that it is adding has fallen silent");
+
+        private final String sentence;
+
+        Reason(String sentence) {
+            this.sentence = sentence;
+        }
+
+        /** Logs a hand-over. A leader without a {@code successor} only steps down. */
+        public void log(NodeLog log, @Nullable NodeId successor) {
+            String action = successor == null ? "the leader steps down" : "transfers the leadership to " + successor;
+            log.info(LOG, "{}, because {}", action, sentence);
+        }
+    }
+
     /** This node's Raft server. No method blocks. */
     public interface Raft {
         boolean isLeader();
 
-        /** The reason why this node cannot work as the leader, or null. */
-        @Nullable
-        String handicap();
+        /** The reason why this node cannot work as the leader. */
+        Optional<Reason> handicap();
 
         /**
          * Returns true if no voter has a higher priority than {@code voter}. Ratis transfers the leadership only to
@@ -72,7 +94,7 @@ public final class Succession {
          * Transfers the leadership, or steps down if {@code successor} is null. Completes within a few seconds. If this
          * node accepts no inbound connections, the future fails even though the transfer has succeeded.
          */
-        CompletableFuture<?> transferTo(@Nullable NodeId successor);
+        CompletableFuture<?> transferTo(@Nullable NodeId successor, Reason reason);
     }
 
     public Succession(Reachability reachability, Raft raft, NodeLog log) {
@@ -93,7 +115,7 @@ public final class Succession {
         betterRounds = found == null ? 0 : better == null ? 1 : betterRounds + 1;
         better = found;
         roundsToWait = Math.max(0, roundsToWait - 1);
-        String handicap = raft.handicap();
+        Reason handicap = raft.handicap().orElse(null);
         // The pause after a failed transfer must not prolong an outage.
         boolean isNewHandicap = handicap != null && !hadHandicap;
         hadHandicap = handicap != null;
@@ -101,10 +123,9 @@ public final class Succession {
             roundsToWait = 2 * MIN_PAUSE_ROUNDS;
             // Try a transfer first, because it avoids an election timeout. It needs a voter of the highest priority and
             // a committed configuration, so step down if it fails.
-            var unused = handOver(handicap, false).thenAccept(isDone -> {
+            var unused = handOver(handicap).thenAccept(isDone -> {
                 if (!isDone && raft.isLeader() && !reachability.others().isEmpty()) {
-                    log.info(LOG, "steps down, because {}", handicap);
-                    var unusedToo = raft.transferTo(null);
+                    var unusedToo = raft.transferTo(null, handicap);
                 }
             });
         } else if (found == null) {
@@ -112,7 +133,7 @@ public final class Succession {
         } else if (betterRounds >= Link.STABLE_ROUNDS && roundsToWait == 0) {
             pauseRounds = Math.min(MAX_PAUSE_ROUNDS, Math.max(MIN_PAUSE_ROUNDS, 2 * pauseRounds));
             roundsToWait = pauseRounds;
-            var unused = transfer(found, "more voters can connect to it than to this node", false);
+            var unused = transfer(found, Reason.BETTER_CONNECTED);
         }
     }
 
@@ -130,10 +151,10 @@ public final class Succession {
      * few seconds, and never exceptionally.
      */
     public CompletableFuture<?> resign() {
-        return raft.isLeader() ? handOver("this node is stopping", true) : CompletableFuture.completedFuture(null);
+        return raft.isLeader() ? handOver(Reason.STOPPING) : CompletableFuture.completedFuture(null);
     }
 
-    private CompletableFuture<Boolean> handOver(String reason, boolean isStopping) {
+    private CompletableFuture<Boolean> handOver(Reason reason) {
         // Request fresh reports, because a voter may have stopped since the last round of probes.
         Set<NodeId> others = reachability.others();
         int quorum = (others.size() + 1) / 2 + 1;
@@ -149,8 +170,8 @@ public final class Succession {
                 .toArray(CompletableFuture<?>[]::new);
         var unused = CompletableFuture.allOf(replies).whenComplete((all, failure) -> hasQuorum.complete(false));
         return Timeouts.completeAfter(REPORT_TIMEOUT, hasQuorum, false)
-                .thenCompose(quorumRemains -> best(quorumRemains || !isStopping ? running : Map.of())
-                        .map(successor -> transfer(successor, reason, isStopping))
+                .thenCompose(quorumRemains -> best(quorumRemains || reason != Reason.STOPPING ? running : Map.of())
+                        .map(successor -> transfer(successor, reason))
                         .orElseGet(() -> CompletableFuture.completedFuture(false)));
     }
 
@@ -168,11 +189,10 @@ public final class Succession {
                 .map(Map.Entry::getKey);
     }
 
-    private CompletableFuture<Boolean> transfer(NodeId successor, String reason, boolean isStopping) {
-        log.info(LOG, "transfers the leadership to {}, because {}", successor, reason);
-        return raft.transferTo(successor).handle((done, failure) -> {
+    private CompletableFuture<Boolean> transfer(NodeId successor, Reason reason) {
+        return raft.transferTo(successor, reason).handle((done, failure) -> {
             if (failure != null && raft.isLeader()) {
-                if (isStopping) {
+                if (reason == Reason.STOPPING) {
                     log.info(LOG, "{} did not take over, so an election follows: {}", successor, Reasons.of(failure));
                 } else {
                     log.warn(LOG, "cannot transfer the leadership to {}: {}", successor, Reasons.of(failure));

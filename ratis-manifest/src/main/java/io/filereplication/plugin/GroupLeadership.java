@@ -12,6 +12,7 @@ import io.filereplication.membership.Reachability.Backlog;
 import io.filereplication.membership.Reachability.Heartbeat;
 import io.filereplication.membership.Reachability.Sample;
 import io.filereplication.membership.Succession;
+import io.filereplication.membership.Succession.Reason;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.status.RaftHealth;
@@ -25,6 +26,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
@@ -285,14 +287,14 @@ final class GroupLeadership implements Succession.Raft {
     }
 
     @Override
-    public @Nullable String handicap() {
+    public Optional<Reason> handicap() {
         if (manifest.stopped() != null) {
-            return "this release does not understand the log";
+            return Optional.of(Reason.UNKNOWN_ENTRY);
         }
         if (reachability.isUnableToReplicate()) {
-            return "its log entries reach no quorum";
+            return Optional.of(Reason.ENTRIES_BLOCKED);
         }
-        return isLogStuck() ? "the disk of the log hangs" : null;
+        return isLogStuck() ? Optional.of(Reason.LOG_HANGS) : Optional.empty();
     }
 
     @Override
@@ -310,7 +312,8 @@ final class GroupLeadership implements Succession.Raft {
 
     /** Uses a worker, because the call needs the server's lock, which a disk that hangs can hold for ever. */
     @Override
-    public CompletableFuture<?> transferTo(@Nullable NodeId successor) {
+    public CompletableFuture<?> transferTo(@Nullable NodeId successor, Reason reason) {
+        reason.log(context.log(), successor);
         long timeoutMillis = transferTimeoutMillis();
         CompletableFuture<?> transfer = CompletableFuture.completedFuture(null)
                 .thenComposeAsync(now -> requestTransfer(successor, timeoutMillis), transfers);
@@ -323,7 +326,7 @@ final class GroupLeadership implements Succession.Raft {
      */
     private long transferTimeoutMillis() {
         RaftServer.Division division = polled;
-        if (division == null || isStopping || handicap() != null) {
+        if (division == null || isStopping || handicap().isPresent()) {
             return MIN_TRANSFER_MILLIS;
         }
         return Math.max(

@@ -6,6 +6,7 @@ import io.filereplication.beside.Step;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.membership.GroupMembers;
+import io.filereplication.membership.Succession.Reason;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -54,7 +55,9 @@ record MemberReconciler(GroupParts parts, Step.Change change, Consumer<String> o
                     Comparator.comparing(
                             voter -> Objects.requireNonNull(change.present().find(voter.getId()))
                                     .getPriority()));
-            parts.leadership.transferTo(RaftIds.nodeId(successor)).join();
+            parts.leadership
+                    .transferTo(RaftIds.nodeId(successor), Reason.LEAVING)
+                    .join();
             return;
         }
         if (!leaves) {

@@ -7,6 +7,7 @@ import io.filereplication.Problem;
 import io.filereplication.log.NodeLog;
 import io.filereplication.membership.Reachability.Backlog;
 import io.filereplication.membership.Reachability.Sample;
+import io.filereplication.membership.Succession.Reason;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.testing.CapturedLog;
@@ -16,6 +17,7 @@ import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
@@ -42,6 +44,7 @@ final class SuccessionTest {
     private final Set<Integer> catchingUp = new HashSet<>();
     private final Set<Integer> lowPriority = new HashSet<>();
     private final List<Integer> transfers = new ArrayList<>();
+    private final List<Reason> reasons = new ArrayList<>();
     private final Random random = new Random(1);
     private int leader = 1;
     private int stepDowns;
@@ -133,11 +136,11 @@ final class SuccessionTest {
         }
 
         @Override
-        public @Nullable String handicap() {
+        public Optional<Reason> handicap() {
             if (reachability.isUnableToReplicate()) {
-                return "its entries are lost";
+                return Optional.of(Reason.ENTRIES_BLOCKED);
             }
-            return withHangingDisk.contains(self) ? "its disk hangs" : null;
+            return withHangingDisk.contains(self) ? Optional.of(Reason.LOG_HANGS) : Optional.empty();
         }
 
         @Override
@@ -151,7 +154,8 @@ final class SuccessionTest {
         }
 
         @Override
-        public CompletableFuture<?> transferTo(@Nullable NodeId successor) {
+        public CompletableFuture<?> transferTo(@Nullable NodeId successor, Reason reason) {
+            reasons.add(reason);
             if (successor == null) {
                 stepDowns++;
                 leader = 0;
@@ -499,6 +503,7 @@ final class SuccessionTest {
 
         assertThat(transfers).hasSize(1);
         assertThat(stepDowns).isOne();
+        assertThat(reasons).containsExactly(Reason.LOG_HANGS, Reason.LOG_HANGS);
     }
 
     /** A leader that hands over because its build is too old still votes, so a group of two keeps its quorum. */
