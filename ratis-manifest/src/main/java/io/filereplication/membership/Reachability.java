@@ -26,6 +26,7 @@ import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -41,7 +42,8 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Reachability {
     private final NodeId self;
-    private final MemberTransport voters;
+    private final MemberTransport members;
+    private final Supplier<Set<NodeId>> voters;
     private final Function<NodeId, CompletableFuture<?>> dataPort;
     private final BooleanSupplier mayLead;
     private final BooleanSupplier isElectable;
@@ -85,16 +87,18 @@ public final class Reachability {
     }
 
     /**
-     * @param voters the other voters; none while this node does not participate in the group
+     * @param voters the voters. Their ports are probed only while this node is one of them
      * @param dataPort connects to the data port of a voter. Must not block
      */
     public Reachability(
             NodeId self,
-            MemberTransport voters,
+            MemberTransport members,
+            Supplier<Set<NodeId>> voters,
             Function<NodeId, CompletableFuture<?>> dataPort,
             BooleanSupplier mayLead,
             BooleanSupplier isElectable) {
         this.self = self;
+        this.members = members;
         this.voters = voters;
         this.dataPort = dataPort;
         this.mayLead = mayLead;
@@ -120,15 +124,11 @@ public final class Reachability {
         });
     }
 
-    /**
-     * Probes the members whose entries do not advance.
-     *
-     * @param members the nodes to which a probe can be sent. A node that is still catching up to join is not one of
-     *     them
-     */
-    public void probeEntries(Set<NodeId> members) {
+    /** Probes the members whose entries do not advance. No probe can be sent to a node that has not joined yet. */
+    public void probeEntries() {
+        Set<NodeId> known = members.others();
         boolean isSuspect = !entriesBlocked().isEmpty();
-        links.forEach((id, link) -> link.countEntriesRound(members.contains(id), isSuspect, isLinkFull)
+        links.forEach((id, link) -> link.countEntriesRound(known.contains(id), isSuspect, isLinkFull)
                 .forEach(probe -> send(id, probe)));
     }
 
@@ -139,7 +139,7 @@ public final class Reachability {
      * @param isCommonRound true in every other round, at the same time for all groups, so that they share their probes
      */
     public void probe(boolean isCommonRound) {
-        Set<NodeId> others = voters.others();
+        Set<NodeId> others = others();
         hasSkippedRound = !hasSkippedRound
                 && !isCommonRound
                 && probed.equals(others)
@@ -166,14 +166,14 @@ public final class Reachability {
             return;
         }
         CompletableFuture<?> sent = switch (probe) {
-            case RAFT_PORT -> report(id, voters.poll(id, ReachReport.REQUEST)).thenAccept(link::onReport);
+            case RAFT_PORT -> report(id, members.poll(id, ReachReport.REQUEST)).thenAccept(link::onReport);
             case DATA_PORT -> dataPort.apply(id).thenRun(link::onDataPortResponse);
             case ARRIVALS ->
-                voters.send(id, StatusMessages.requestArrivals(self))
+                members.send(id, StatusMessages.requestArrivals(self))
                         .thenApply(StatusMessages::decodeArrivals)
                         .thenAccept(link::onArrivals);
             case LARGE ->
-                voters.send(id, ReachReport.LARGE_REQUEST)
+                members.send(id, ReachReport.LARGE_REQUEST)
                         .whenComplete((reply, failure) -> link.onLargeProbeEnd(failure));
         };
         var unused = sent.whenComplete((reply, failure) -> link.end(probe));
@@ -184,7 +184,7 @@ public final class Reachability {
      * voter's address.
      */
     CompletableFuture<@Nullable ReachReport> request(NodeId voter) {
-        return report(voter, voters.send(voter, ReachReport.REQUEST));
+        return report(voter, members.send(voter, ReachReport.REQUEST));
     }
 
     private static CompletableFuture<@Nullable ReachReport> report(NodeId voter, CompletableFuture<ByteString> sent) {
@@ -269,9 +269,10 @@ public final class Reachability {
         return verdicts.stream().filter(filter).map(Verdict::member).collect(Collectors.toSet());
     }
 
-    /** The other voters. */
+    /** The other voters, or none if this node is no voter. */
     Set<NodeId> others() {
-        return voters.others();
+        Set<NodeId> all = new HashSet<>(voters.get());
+        return all.remove(self) ? all : Set.of();
     }
 
     /** The recent reports of the other voters. */

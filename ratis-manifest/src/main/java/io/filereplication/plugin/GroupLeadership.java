@@ -13,7 +13,6 @@ import io.filereplication.membership.Reachability.Heartbeat;
 import io.filereplication.membership.Reachability.Sample;
 import io.filereplication.membership.Succession;
 import io.filereplication.membership.Succession.Reason;
-import io.filereplication.status.MemberTransport;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.stream.AddressBook;
@@ -27,6 +26,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
@@ -81,7 +81,6 @@ final class GroupLeadership implements Succession.Raft {
     private final StaleConnectionFix staleConnections;
     private final Succession succession;
     private final RaftHealth ratis;
-    private final MemberTransport client;
     private final Supplier<Duration> writerWait;
     /** Closing the group does not wait for this thread. */
     private final Executor transfers;
@@ -100,14 +99,15 @@ final class GroupLeadership implements Succession.Raft {
         this.participation = raft.participation;
         this.health = raft.health;
         this.ratis = raft.ratis;
-        this.client = raft.client;
         this.parameters = node.parameters;
         this.portProbes = node.portProbes;
         this.staleConnections = node.staleConnections;
         transfers = node.applicationThreads.newExecutor(context.name() + "-transfer", 1);
         reachability = new Reachability(
                 context.self(),
-                MemberTransport.of(context.self(), this::probedVoters, client::send, client::poll),
+                raft.client,
+                // A closed group replies to nobody, so the reports of the others would look like a blocked port.
+                () -> context.running() == null ? Set.of() : members.voters(),
                 this::connect,
                 () -> !isStopping && health.isFit() && raft.isVoting(),
                 () -> !isStopping && isFitForElection() && raft.mayVote());
@@ -124,13 +124,6 @@ final class GroupLeadership implements Succession.Raft {
         return ratis.problem().stream().allMatch(problem -> problem.details().code() == Problem.Code.NO_LEADER)
                 && manifest.stopped() == null
                 && health.diskProblem().isEmpty();
-    }
-
-    /** A closed group replies to nobody, so the reports of the others would look like a blocked port. */
-    private List<RaftPeer> probedVoters() {
-        return context.running() == null || !members.voters().contains(context.self())
-                ? List.of()
-                : members.peers(RaftPeerRole.FOLLOWER);
     }
 
     private CompletableFuture<?> connect(NodeId voter) {
@@ -235,7 +228,7 @@ final class GroupLeadership implements Succession.Raft {
             logNewLeader(division);
             watchConnections(division);
             if (context.kind().isFileGroup()) {
-                reachability.probeEntries(client.others());
+                reachability.probeEntries();
             }
         }
         participation.abstainFromVotes(isLogStuck() || reachability.isUnableToReplicate());

@@ -33,15 +33,6 @@ public interface MemberTransport {
             NodeId self,
             Supplier<Collection<RaftPeer>> group,
             BiFunction<NodeId, ByteString, CompletableFuture<ByteString>> sender) {
-        return of(self, group, sender, sender);
-    }
-
-    /** Like the method above, with another function for {@link #poll}. */
-    static MemberTransport of(
-            NodeId self,
-            Supplier<Collection<RaftPeer>> group,
-            BiFunction<NodeId, ByteString, CompletableFuture<ByteString>> sender,
-            BiFunction<NodeId, ByteString, CompletableFuture<ByteString>> poller) {
         return new MemberTransport() {
             @Override
             public Set<NodeId> others() {
@@ -54,11 +45,6 @@ public interface MemberTransport {
             @Override
             public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
                 return sender.apply(member, request);
-            }
-
-            @Override
-            public CompletableFuture<ByteString> poll(NodeId member, ByteString request) {
-                return poller.apply(member, request);
             }
         };
     }

@@ -62,7 +62,7 @@ final class SitesTest {
         Node(NodeId self, char site) {
             this.self = self;
             this.site = site == NO_SITE ? "" : String.valueOf(site);
-            reachability = new Reachability(self, this, this::connect, () -> true, () -> true);
+            reachability = new Reachability(self, this, () -> voters, this::connect, () -> true, () -> true);
             chain = new Routes(self, () -> voters, new PeerHealth(() -> 0), (peer, file, at, n, end) -> false, () -> 0)
                     .chain();
             chain.arrange(Map.of(), any -> site == NO_SITE);

@@ -80,6 +80,7 @@ final class SuccessionTest {
             reachability = new Reachability(
                     id(self),
                     this,
+                    () -> nodes.keySet().stream().map(SuccessionTest::id).collect(Collectors.toSet()),
                     voter -> connect(voter, Port.DATA),
                     () -> !ineligible.contains(self) && !catchingUp.contains(self),
                     () -> !ineligible.contains(self));
@@ -95,7 +96,7 @@ final class SuccessionTest {
             List<CompletableFuture<?>> earlier = List.copyOf(lostRequests);
             lostRequests.clear();
             reachability.observe(samples, true, false);
-            reachability.probeEntries(others());
+            reachability.probeEntries();
             earlier.forEach(request -> request.completeExceptionally(new IOException("no reply")));
         }
 
