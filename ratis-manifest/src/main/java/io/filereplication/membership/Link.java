@@ -43,6 +43,8 @@ final class Link {
     static final int STABLE_ROUNDS = 3;
     /** The same for a report while files fill this node's link, on which TCP can starve a connection for long. */
     private static final int STABLE_ROUNDS_OF_FULL_LINK = 60;
+    /** After a pause of this process, the members get this many further rounds to connect to it again. */
+    private static final int RECONNECT_ROUNDS = 12;
 
     private static final int DOUBTFUL_ENTRIES_ROUNDS = 3;
     private static final int BLOCKED_ENTRIES_ROUNDS = 10;
@@ -197,10 +199,12 @@ final class Link {
                 && (report == null || report.links() == links);
     }
 
-    synchronized void countPortRound() {
+    synchronized void countPortRound(boolean wasPaused) {
         raft = raft.later();
         data = data.later();
-        obstacleRounds = obstacle() == null ? 0 : Math.min(STABLE_ROUNDS_OF_FULL_LINK, obstacleRounds + 1);
+        int limit = obstacle() == null ? 0 : STABLE_ROUNDS_OF_FULL_LINK;
+        obstacleRounds =
+                wasPaused && obstacleRounds < STABLE_ROUNDS ? -RECONNECT_ROUNDS : Math.min(limit, obstacleRounds + 1);
     }
 
     /** Counts a round of Ratis's connection. Its work counts only if the member replies on this or another one. */

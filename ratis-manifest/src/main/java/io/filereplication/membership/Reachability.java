@@ -137,11 +137,13 @@ public final class Reachability {
      * the work of an idle node.
      *
      * @param isCommonRound true in every other round, at the same time for all groups, so that they share their probes
+     * @param wasPaused true if this process has not run for seconds, so that the others have found its port blocked
      */
-    public void probe(boolean isCommonRound) {
+    public void probe(boolean isCommonRound, boolean wasPaused) {
         Set<NodeId> others = others();
         hasSkippedRound = !hasSkippedRound
                 && !isCommonRound
+                && !wasPaused
                 && probed.equals(others)
                 && others.stream().allMatch(id -> link(id).isHealthy(others.size()));
         if (hasSkippedRound) {
@@ -150,7 +152,7 @@ public final class Reachability {
         links.keySet().removeIf(id -> probed.contains(id) && !others.contains(id));
         probed = others;
         for (NodeId id : others) {
-            link(id).countPortRound();
+            link(id).countPortRound(wasPaused);
             send(id, Probe.RAFT_PORT);
             send(id, Probe.DATA_PORT);
         }

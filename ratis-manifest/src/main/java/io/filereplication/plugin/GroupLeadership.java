@@ -63,6 +63,8 @@ final class GroupLeadership implements Succession.Raft {
     private static final long MAX_TRANSFER_MILLIS = 5_000;
     /** The interval of {@link #poll}. */
     private static final long ROUND_MILLIS = 1_000;
+    /** A longer time between two polls is a pause of this process. */
+    private static final Duration MIN_PAUSE = Duration.ofSeconds(3);
     /** The position of a member that Ratis does not hear. Below each log index. */
     private static final long SILENT = -2;
     /** A member counts as heard for this long after its last message. */
@@ -91,6 +93,8 @@ final class GroupLeadership implements Succession.Raft {
     /** The leader at the last {@link #poll}, or null if there was none. */
     private @Nullable RaftPeerId lastLeader;
 
+    private long probedNanos;
+
     GroupLeadership(GroupContext context, Manifest manifest, GroupRaft raft) {
         SharedParts node = context.node();
         this.context = context;
@@ -111,6 +115,7 @@ final class GroupLeadership implements Succession.Raft {
                 this::connect,
                 () -> !isStopping && health.isFit() && raft.isVoting(),
                 () -> !isStopping && isFitForElection() && raft.mayVote());
+        probedNanos = context.scheduler().nanoTime();
         writerWait = raft.writer::stalledFor;
         succession = new Succession(reachability, this, context.newLog());
         if (!RaftServerConfigKeys.Log.logMetadataEnabled(node.properties)) {
@@ -234,7 +239,9 @@ final class GroupLeadership implements Succession.Raft {
         participation.abstainFromVotes(isLogStuck() || reachability.isUnableToReplicate());
         if (!isStopping) {
             if (context.kind().isFileGroup()) {
-                reachability.probe(portProbes.isCommonRound());
+                long now = context.scheduler().nanoTime();
+                reachability.probe(portProbes.isCommonRound(), now - probedNanos >= MIN_PAUSE.toNanos());
+                probedNanos = now;
             }
             succession.check();
         }

@@ -70,6 +70,8 @@ final class LinkTest {
         /** The node catches up, and is not yet in the configuration. */
         JOINING,
         STARTING,
+        /** This process was paused before the round. */
+        RESUMED,
         FULL,
         /** The entries to another member are blocked. */
         SUSPECT
@@ -104,7 +106,7 @@ final class LinkTest {
             arrivedBytes += facts.contains(Fact.RECEIVES) ? 1 : 0;
             link.onArrivals(arrivedBytes);
         }
-        link.countPortRound();
+        link.countPortRound(facts.contains(Fact.RESUMED));
         for (Fact fact : facts) {
             switch (fact) {
                 case RAFT -> link.onReport(report(facts.contains(Fact.INBOUND) ? Set.of(SELF) : Set.of()));
@@ -170,6 +172,9 @@ final class LinkTest {
             repaired                   | 9 RAFT; 1 RAFT DATA            | OPEN     | OPEN     |
             inbound, not yet stable    | 3 RAFT DATA INBOUND            | OPEN     | OPEN     |
             inbound                    | 4 RAFT DATA INBOUND            | OPEN     | OPEN     | it cannot connect to the Raft port of this node
+            after a pause              | 1 RAFT DATA; 1 RAFT DATA RESUMED; 14 RAFT DATA INBOUND | OPEN | OPEN |
+            long after a pause         | 1 RAFT DATA; 1 RAFT DATA RESUMED; 15 RAFT DATA INBOUND | OPEN | OPEN | it cannot connect to the Raft port of this node
+            a pause hides no report    | 9 RAFT; 1 RAFT RESUMED         | OPEN     | BLOCKED  | this node cannot connect to the data port of it
             full link                  | 60 RAFT DATA INBOUND FULL      | OPEN     | OPEN     |
             full link, after a minute  | 61 RAFT DATA INBOUND FULL      | OPEN     | OPEN     | it cannot connect to the Raft port of this node
             """)

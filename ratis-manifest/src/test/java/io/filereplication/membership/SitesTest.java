@@ -85,7 +85,7 @@ final class SitesTest {
         }
 
         void poll() {
-            reachability.probe(false);
+            reachability.probe(false, false);
             reachability.arrange(chain, site);
         }
 

@@ -185,7 +185,7 @@ final class SuccessionTest {
             for (Node node : order) {
                 if (!withOlderBuild.contains(node.self)) {
                     node.watchDeliveries();
-                    node.reachability.probe(false);
+                    node.reachability.probe(false, false);
                     node.succession.check();
                 }
             }
@@ -265,7 +265,7 @@ final class SuccessionTest {
         dropEntries(1, 2, 3);
         for (int round = 0; round < 25; round++) {
             nodes.get(1).watch(Map.of(id(2), Sample.of(Backlog.PROPOSALS)));
-            nodes.get(1).reachability.probe(true);
+            nodes.get(1).reachability.probe(true, false);
         }
         assertThat(nodes.get(1).reachability.report().entriesBlocked()).containsExactlyInAnyOrder(id(2), id(3));
     }
