@@ -18,6 +18,9 @@ public interface AnswerChannel {
      */
     void send(ByteBuffer message) throws IOException;
 
+    /** Announces that the next message relays the newest chunk of a file that is still arriving. Must not block. */
+    default void nextIsRelayed() {}
+
     /**
      * Returns a number that changes while the connection writes the bytes of any message, or a constant if the channel
      * cannot tell. Must not block.

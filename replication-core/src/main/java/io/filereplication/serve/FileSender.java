@@ -206,6 +206,9 @@ final class FileSender {
                 return RefusalCode.FILE_NOT_HERE;
             }
             awaitBandwidth(peer, length);
+            if (file.verifiedBytes() == at + length) {
+                response.nextIsRelayed();
+            }
             response.frame(item, at, length, prefix);
             counters.sent(peer, length);
             at += length;

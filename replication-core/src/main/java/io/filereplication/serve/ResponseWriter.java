@@ -65,6 +65,11 @@ final class ResponseWriter implements AutoCloseable {
         message(target -> sealer.acknowledgement(target, item, offset, length, prefix));
     }
 
+    /** See {@link AnswerChannel#nextIsRelayed}. */
+    void nextIsRelayed() {
+        out.nextIsRelayed();
+    }
+
     void refusal(int item, RefusalCode code) throws IOException {
         message(target -> sealer.refusal(target, item, code));
     }

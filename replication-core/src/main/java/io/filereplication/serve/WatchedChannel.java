@@ -72,6 +72,11 @@ final class WatchedChannel {
         }
     }
 
+    /** See {@link AnswerChannel#nextIsRelayed}. */
+    void nextIsRelayed() {
+        out.nextIsRelayed();
+    }
+
     /** See {@link AnswerChannel#afterSends}. */
     void afterSends(Runnable action) {
         out.afterSends(action);

@@ -11,6 +11,7 @@ import io.filereplication.disk.Arrival;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.loopback.SampleFiles;
+import io.filereplication.serve.AnswerChannel;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PromiseResult.Declined;
 import io.filereplication.store.PullStore;
@@ -18,6 +19,7 @@ import io.filereplication.store.PullStore.Evidence;
 import io.filereplication.store.PutFile;
 import io.filereplication.testing.MapManifest;
 import io.filereplication.testing.WatchedStore;
+import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
@@ -66,6 +68,35 @@ final class RelayTest extends FetchFixture {
         assertThat(fetch(item)).isEqualTo(new FetchOutcome.Received(content.length));
         assertThat(partialBytes(item)).isEqualTo(content);
         assertThat(peer.server().stats().waits()).isPositive();
+    }
+
+    @Test
+    void aRelayAnnouncesOnlyItsNewestChunkAsRelayed() throws Exception {
+        List<Boolean> chunks = new ArrayList<>();
+        network.connect(
+                PEER,
+                (request, out) -> peer.server().serve(request, new AnswerChannel() {
+                    private boolean isRelayed;
+
+                    @Override
+                    public void nextIsRelayed() {
+                        isRelayed = true;
+                    }
+
+                    @Override
+                    public void send(ByteBuffer message) throws IOException {
+                        if (message.remaining() >= MIB) {
+                            chunks.add(isRelayed);
+                        }
+                        isRelayed = false;
+                        out.send(message);
+                    }
+                }));
+        arrives(3);
+        scheduler.schedule(Duration.ofMillis(100), () -> arrives(1));
+
+        assertThat(fetch(item(entry, content, 0).upTo(() -> 4L * MIB))).isEqualTo(new FetchOutcome.Received(4L * MIB));
+        assertThat(chunks).containsExactly(false, false, true, true);
     }
 
     @Test
