@@ -124,11 +124,22 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
     }
 
     /** {@code ReadStream.write} sends the whole buffer as one message, and does not change its position. */
-    private static AnswerChannel channel(WritableByteChannel stream) {
+    static AnswerChannel channel(WritableByteChannel stream) {
         return new AnswerChannel() {
+            private volatile boolean isRelayed;
+
+            @Override
+            public void nextIsRelayed() {
+                isRelayed = true;
+            }
+
             @Override
             public void send(ByteBuffer message) throws IOException {
                 int length = message.remaining();
+                if (length >= RelayPacer.MIN_MESSAGE_BYTES) {
+                    PendingWrites.withConnection(stream, socket -> PacedSocket.beforeSend(socket, length, isRelayed));
+                }
+                isRelayed = false;
                 int written = stream.write(message);
                 if (written != length) {
                     throw new IOException("The data stream took " + written + " of " + length + " bytes");

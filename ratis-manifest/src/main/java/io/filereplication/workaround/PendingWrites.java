@@ -2,6 +2,7 @@ package io.filereplication.workaround;
 
 import java.nio.channels.WritableByteChannel;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import org.apache.ratis.thirdparty.io.netty.buffer.Unpooled;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelFuture;
@@ -52,6 +53,15 @@ public final class PendingWrites {
             });
         }
         return mark.get();
+    }
+
+    /** Runs {@code action} with the connection of {@code stream}, except where {@link #afterAll} does nothing. */
+    public static void withConnection(WritableByteChannel stream, Consumer<Channel> action) {
+        if (isOfRatis(stream)) {
+            PrivateAccess.PENDING_WRITES.use(
+                    "data stream",
+                    ratis -> action.accept(((ChannelHandlerContext) ratis.call(stream, "ctx")).channel()));
+        }
     }
 
     private static boolean isOfRatis(WritableByteChannel stream) {

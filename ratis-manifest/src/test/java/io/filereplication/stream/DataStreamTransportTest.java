@@ -13,6 +13,7 @@ import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.fetch.SilenceLimit;
 import io.filereplication.fetch.SilentPeerException;
+import io.filereplication.serve.AnswerChannel;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.workaround.PendingWrites;
@@ -32,8 +33,10 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
@@ -48,10 +51,13 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.api.DataStreamApi;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.thirdparty.io.netty.channel.Channel;
 import org.apache.ratis.util.NetUtils;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The transport against a real Ratis server. The tests supply its responses. */
@@ -282,6 +288,35 @@ class DataStreamTransportTest {
         }
 
         assertThat(marks).hasSizeGreaterThan(1);
+    }
+
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void onlyAConnectionThatRelaysALargeMessageGetsAPacer() throws Exception {
+        ByteBuffer large = ByteBuffer.allocate(RelayPacer.MIN_MESSAGE_BYTES);
+        List<Boolean> hasPacer = new CopyOnWriteArrayList<>();
+        server((request, stream) -> {
+            AnswerChannel out = DataStreamServing.channel(stream);
+            Consumer<Channel> check = connection -> hasPacer.add(connection.hasAttr(PacedSocket.PACER));
+            out.nextIsRelayed();
+            out.send(bytes("small"));
+            out.send(large);
+            PendingWrites.withConnection(stream, check);
+            out.nextIsRelayed();
+            out.send(large);
+            PendingWrites.withConnection(stream, check);
+            out.send(bytes("last"));
+            stream.close();
+            return 0;
+        });
+
+        try (PeerTransport.Response response = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+            assertThat(text(response)).isEqualTo("small");
+            response.next(LONG).close();
+            response.next(LONG).close();
+            assertThat(text(response)).isEqualTo("last");
+        }
+        assertThat(hasPacer).containsExactly(false, true);
     }
 
     /** A request whose response reaches the client only as far as the test passes it on. */
