@@ -137,6 +137,7 @@ public final class Demo {
                         new Reader(nodes.directory(id).resolve("files"), rightSums)));
             }
             for (Watched node : watched) {
+                nodes.await(node.id() + " has a view", node.view()::hasDirectory);
                 node.view().start();
                 node.listing().start();
             }

@@ -9,6 +9,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /** Repeatedly sums all rows below a directory with DuckDB, and counts wrong sums. */
 final class Reader extends Thread {
@@ -43,7 +44,7 @@ final class Reader extends Thread {
                 statement.execute("SET enable_external_file_cache = false"); // each view has another path
             }
             while (!ends) {
-                if (!isPaused && Files.exists(directory.resolve(SALES))) {
+                if (!isPaused && (queries > 0 || hasFiles())) {
                     query(duckdb);
                 }
                 Thread.sleep(PAUSE_MILLIS);
@@ -52,6 +53,16 @@ final class Reader extends Thread {
             throw new IllegalStateException("DuckDB does not run", e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
+        }
+    }
+
+    /** The view before the first put is empty, and DuckDB fails if a pattern matches no file. */
+    private boolean hasFiles() throws IOException {
+        if (!hasDirectory()) {
+            return false;
+        }
+        try (Stream<Path> files = Files.list(directory.resolve(SALES))) {
+            return files.findAny().isPresent();
         }
     }
 
@@ -72,6 +83,10 @@ final class Reader extends Thread {
     private synchronized void count(boolean isRight) {
         queries = queries + 1;
         wrong = wrong + (isRight ? 0 : 1);
+    }
+
+    boolean hasDirectory() {
+        return Files.exists(directory.resolve(SALES));
     }
 
     void setPaused(boolean paused) {
