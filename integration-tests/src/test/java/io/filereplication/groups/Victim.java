@@ -10,7 +10,10 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.apache.ratis.grpc.server.GrpcServicesImpl;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
@@ -72,7 +75,7 @@ final class Victim {
     private void watch() {
         for (String point : List.of("RaftServerImpl.appendEntries", GrpcServicesImpl.GRPC_SEND_SERVER_REQUEST)) {
             CodeInjectionForTesting.put(point, (self, peer, arguments) -> {
-                haltIfDue();
+                haltIfDue(Stream.of(arguments).anyMatch(this::bringsNextConfiguration));
                 return true;
             });
         }
@@ -90,10 +93,18 @@ final class Victim {
         } catch (IOException e) {
             // The server does not have the group now.
         }
-        haltIfDue();
+        haltIfDue(false);
     }
 
-    private synchronized void haltIfDue() {
+    /** A follower may learn that the joint configuration is committed only from the request with the final one. */
+    private boolean bringsNextConfiguration(Object message) {
+        return message instanceof AppendEntriesRequestProto request
+                && request.getServerRequest().getRaftGroupId().getId().equals(group.toByteString())
+                && request.getServerRequest().getReplyId().equals(server.getId().toByteString())
+                && request.getEntriesList().stream().anyMatch(LogEntryProto::hasConfigurationEntry);
+    }
+
+    private synchronized void haltIfDue(boolean isCommitted) {
         if (division == null) {
             return;
         }
@@ -107,7 +118,7 @@ final class Victim {
             lastIndex = index;
         }
         RaftLog log = division.getRaftLog();
-        if (entriesLeft > 0 || (awaitsCommit && log.getLastCommittedIndex() < lastIndex)) {
+        if (entriesLeft > 0 || (awaitsCommit && !isCommitted && log.getLastCommittedIndex() < lastIndex)) {
             return;
         }
         while (log.getFlushIndex() < lastIndex && log.isOpened()) {
