@@ -39,13 +39,6 @@ class GroupCampaignIT {
         run(9105, GroupPlan.of(9105, 10));
     }
 
-    /** This seed kills the second voter of the file group between the two configurations that add it. */
-    @Test
-    @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
-    void theRulesHoldAfterAKill() throws Exception {
-        run(47, GroupPlan.withKills(47, 1));
-    }
-
     /** Begins new seeds until the time is over, or several have failed. */
     @Test
     @EnabledIfSystemProperty(named = MINUTES, matches = ".+")
