@@ -16,6 +16,7 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.GroupMembers;
 import io.filereplication.membership.LogIdentity;
 import io.filereplication.membership.RaftMembership;
+import io.filereplication.membership.Succession.Reason;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.pull.PullFailure;
 import io.filereplication.pull.PullNumber;
@@ -343,6 +344,7 @@ final class RatisGroup implements MemberChange.Group {
             if (e instanceof ReconfigurationInProgressException
                     && StagingTimeoutFix.isOverdue(
                             admin.rawInfo(group, leader).getRole(), present.all(), node.properties)) {
+                Reason.STAGING_TIMEOUT.log(context.log(), null);
                 admin.transferLeadership(group, leader, null, STEP_DOWN_TIMEOUT);
             }
             throw e;
@@ -372,6 +374,7 @@ final class RatisGroup implements MemberChange.Group {
         if (!mayLead || RaftIds.nodeId(successor).equals(allMembers.here().leader())) {
             return;
         }
+        Reason.LEAVING.log(context.log(), RaftIds.nodeId(successor));
         admin.transferLeadership(group, leaderAmong(present.voters()), successor.getId(), TRANSFER_TIMEOUT);
         try {
             writer.awaitCurrent().get(TRANSFER_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
