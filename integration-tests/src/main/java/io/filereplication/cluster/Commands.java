@@ -12,6 +12,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
@@ -339,7 +340,8 @@ public final class Commands implements AutoCloseable {
 
     /** The ids of the members, according to the node {@code id}. */
     public List<String> members(String id) throws IOException, InterruptedException {
-        Value members = on(id, "status", "--json").succeeds().json().get(0).get("members");
+        Value members = Objects.requireNonNull(
+                on(id, "status", "--json").succeeds().json().get(0).get("members"));
         return members.getListValue().getValuesList().stream()
                 .map(member -> member.getStructValue().getFieldsOrThrow("id").getStringValue())
                 .toList();
