@@ -25,8 +25,12 @@ final class RelayPacer {
     private static final Duration POLL = Duration.ofMillis(2);
     /** The queue of a faster link costs little, and its timings show the processors as much as the link. */
     private static final int MAX_RATE = 32_000_000;
-    /** For a more distant peer, the time of a chunk depends on TCP's window as well as on the link. */
+    /** For a more distant peer, a chunk's time also depends on TCP's window. Linux before 4.6 reports zero. */
     private static final Duration MAX_ROUND_TRIP = Duration.ofMillis(2);
+    /** On a link of any rate, TCP's slow start may need almost this many round trips for a chunk. */
+    private static final int MIN_ROUND_TRIPS = 8;
+    /** A longer wait for the next acknowledgement shows a paused peer or a lost packet, and not the link. */
+    private static final int MAX_SILENT_POLLS = 50;
     /** The peer may delay its acknowledgement of the last few packets, so they are not timed. */
     private static final int TAIL_BYTES = 16 << 10;
 
@@ -55,23 +59,27 @@ final class RelayPacer {
     /** Sets the limit for a message of at least {@link #MIN_MESSAGE_BYTES}, and for the bytes that wait before it. */
     void beforeSend(int bytes, boolean isRelayed) {
         Progress before = socket.progress();
-        if (isRelayed && isTimingDue && before.minRoundTrip().compareTo(MAX_ROUND_TRIP) <= 0) {
+        Duration roundTrip = before.minRoundTrip();
+        if (isRelayed && isTimingDue && !roundTrip.isZero() && roundTrip.compareTo(MAX_ROUND_TRIP) <= 0) {
             isTimingDue = false;
-            time(bytes - TAIL_BYTES, before, socket.nanoTime());
+            time(bytes - TAIL_BYTES, before, socket.nanoTime(), 0);
         }
         // A connection that has fallen behind by a whole message gets all that the link can give.
         socket.limit(isRelayed && before.unsentBytes() < bytes ? allowedRate : UNLIMITED);
     }
 
     /** Counts the time up to the last poll that found bytes missing, so that a late poll cannot lower the rate. */
-    private void time(int bytes, Progress before, long startNanos) {
+    private void time(int bytes, Progress before, long startNanos, int silentPolls) {
         long nanos = socket.nanoTime() - startNanos;
+        long earlierBytes = socket.progress().acknowledgedBytes();
         socket.schedule(POLL, () -> {
-            if (socket.progress().acknowledgedBytes() - before.acknowledgedBytes() >= bytes) {
+            long acknowledgedBytes = socket.progress().acknowledgedBytes();
+            if (acknowledgedBytes - before.acknowledgedBytes() >= bytes) {
                 double rate = bytes * 1e9 / nanos;
-                onTimed(rate > MAX_RATE ? UNLIMITED : (int) rate);
-            } else if (nanos < PERIOD.toNanos()) {
-                time(bytes, before, startNanos);
+                long slowStartNanos = MIN_ROUND_TRIPS * before.minRoundTrip().toNanos();
+                onTimed(rate > MAX_RATE || nanos < slowStartNanos ? UNLIMITED : (int) rate);
+            } else if (nanos < PERIOD.toNanos() && silentPolls < MAX_SILENT_POLLS) {
+                time(bytes, before, startNanos, acknowledgedBytes == earlierBytes ? silentPolls + 1 : 0);
             } else {
                 onTimed(UNLIMITED); // the peer may have stopped reading
             }

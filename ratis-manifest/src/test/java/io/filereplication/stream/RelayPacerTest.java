@@ -43,6 +43,46 @@ class RelayPacerTest {
         assertNoChunkIsLimited();
     }
 
+    /** After an idle time, TCP needs four round trips for a small chunk, however fast the link is. */
+    @Test
+    void aChunkThatTakesOnlyAFewRoundTripsSetsNoLimit() {
+        int bytes = RelayPacer.MIN_MESSAGE_BYTES;
+        link.roundTrip = Duration.ofMillis(2);
+        link.rate = bytes * (1_000 / 8);
+
+        for (int i = 0; i < 5; i++) {
+            assertThat(relay(bytes)).isEqualTo(UNLIMITED);
+        }
+    }
+
+    @Test
+    void aSlowLinkWithTheSameRoundTripGetsALimit() {
+        link.roundTrip = Duration.ofMillis(2);
+
+        beginLimit();
+    }
+
+    /** Linux before 4.6 leaves this field empty, so the peer may be distant. */
+    @Test
+    void anUnknownRoundTripGetsNoLimit() {
+        link.roundTrip = Duration.ZERO;
+
+        assertNoChunkIsLimited();
+    }
+
+    @Test
+    void aPeerThatPausesDuringTwoTimingsDoesNotMakeAFastLinkLookSlow() {
+        for (int i = 0; i < 2; i++) {
+            link.rate = 0;
+            send(MIB, true);
+            time.advance(Duration.ofMillis(200));
+            link.rate = 10 * RATE;
+            link.drain();
+        }
+
+        assertNoChunkIsLimited();
+    }
+
     @Test
     void aMessageFromTheDiskIsNotTimedAndEndsTheLimit() {
         send(MIB, false);
