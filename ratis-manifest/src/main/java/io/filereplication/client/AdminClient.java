@@ -11,6 +11,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
+import java.util.function.LongFunction;
 import java.util.function.Supplier;
 import org.apache.ratis.client.impl.ClientProtoUtils;
 import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
@@ -35,6 +37,7 @@ import org.apache.ratis.protocol.exceptions.RaftException;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.io.grpc.MethodDescriptor;
 import org.apache.ratis.util.IOUtils;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.ProtoUtils;
@@ -50,8 +53,8 @@ public final class AdminClient {
     /** If a request to change the members times out, the leader continues, and the next request finds it done. */
     private static final TimeDuration REQUEST_TIMEOUT = TimeDuration.valueOf(3, TimeUnit.SECONDS);
     /**
-     * Ratis uses the call id only for writes. Without one, equal requests have equal messages, and the receiver can
-     * tell them from those of Ratis's own clients.
+     * With gRPC, Ratis uses the call id only for writes. Without one, equal requests have equal messages, and the
+     * receiver can tell them from those of Ratis's own clients.
      */
     public static final long NO_CALL_ID = 0;
 
@@ -97,13 +100,12 @@ public final class AdminClient {
 
     /** Like {@link #info}, but sends one request, also if the server lacks the group. Blocks. */
     public GroupInfoReplyProto rawInfo(RaftGroupId group, RaftPeer server) throws IOException {
-        GroupInfoRequest request = new GroupInfoRequest(id, server.getId(), group, NO_CALL_ID);
         return send(
                 server,
-                new AdminCall<>(
+                call(
                         AdminProtocolServiceGrpc.getGroupInfoMethod(),
-                        ClientProtoUtils.toGroupInfoRequestProto(request),
-                        request,
+                        callId -> new GroupInfoRequest(id, server.getId(), group, callId),
+                        ClientProtoUtils::toGroupInfoRequestProto,
                         reply -> ClientProtoUtils.toGroupInfoReplyProto((GroupInfoReply) reply)));
     }
 
@@ -114,21 +116,20 @@ public final class AdminClient {
 
     /** Like {@link #list(RaftPeer)}. Ratis ignores {@code requestGroup}, but the plugin's interceptors read it. */
     public List<RaftGroupId> list(RaftGroupId requestGroup, RaftPeer server) throws IOException {
-        GroupListRequest request = new GroupListRequest(id, server.getId(), requestGroup, NO_CALL_ID);
         GroupListReplyProto list = send(
                 server,
-                new AdminCall<>(
+                call(
                         AdminProtocolServiceGrpc.getGroupListMethod(),
-                        ClientProtoUtils.toGroupListRequestProto(request),
-                        request,
+                        callId -> new GroupListRequest(id, server.getId(), requestGroup, callId),
+                        ClientProtoUtils::toGroupListRequestProto,
                         reply -> ClientProtoUtils.toGroupListReplyProto((GroupListReply) reply)));
         return list.getGroupIdList().stream().map(ProtoUtils::toRaftGroupId).toList();
     }
 
     /** Sends one request to make {@code voters} the members of a group, and throws if it is rejected. Blocks. */
     public void setConfiguration(RaftGroupId group, RaftPeer server, List<RaftPeer> voters) throws IOException {
-        SetConfigurationRequest request = new SetConfigurationRequest(id, server.getId(), group, NO_CALL_ID, voters);
-        RaftClientReply reply = ClientProtoUtils.toRaftClientReply(send(server, callOf(request)));
+        var call = configurationCall(callId -> new SetConfigurationRequest(id, server.getId(), group, callId, voters));
+        RaftClientReply reply = ClientProtoUtils.toRaftClientReply(send(server, call));
         if (!reply.isSuccess()) {
             throw new IOException(server.getId() + " has rejected the members of " + group, reply.getException());
         }
@@ -137,33 +138,40 @@ public final class AdminClient {
     /** Changes the members of a group, and throws Ratis's exception if the leader rejects that. Blocks. */
     public void changeMembers(RaftGroupId group, RaftPeer leader, SetConfigurationRequest.Arguments change)
             throws IOException {
-        sendToLeader(
-                leader,
-                callOf(new SetConfigurationRequest(id, leader.getId(), group, NO_CALL_ID, change)),
-                REQUEST_TIMEOUT);
+        var call = configurationCall(callId -> new SetConfigurationRequest(id, leader.getId(), group, callId, change));
+        sendToLeader(leader, call, REQUEST_TIMEOUT);
     }
 
     /** Makes the leader hand over to {@code successor}, or step down if that is null. Blocks. */
     public void transferLeadership(RaftGroupId group, RaftPeer leader, @Nullable RaftPeerId successor, Duration timeout)
             throws IOException {
-        TransferLeadershipRequest request =
-                new TransferLeadershipRequest(id, leader.getId(), group, NO_CALL_ID, successor, timeout.toMillis());
+        long millis = timeout.toMillis();
         sendToLeader(
                 leader,
-                new AdminCall<>(
+                call(
                         AdminProtocolServiceGrpc.getTransferLeadershipMethod(),
-                        ClientProtoUtils.toTransferLeadershipRequestProto(request),
-                        request,
+                        callId -> new TransferLeadershipRequest(id, leader.getId(), group, callId, successor, millis),
+                        ClientProtoUtils::toTransferLeadershipRequestProto,
                         ClientProtoUtils::toRaftClientReplyProto),
-                REQUEST_TIMEOUT.add(timeout.toMillis(), TimeUnit.MILLISECONDS));
+                REQUEST_TIMEOUT.add(millis, TimeUnit.MILLISECONDS));
     }
 
-    private static AdminCall<?, RaftClientReplyProto> callOf(SetConfigurationRequest request) {
-        return new AdminCall<>(
+    private static AdminCall<?, RaftClientReplyProto> configurationCall(LongFunction<SetConfigurationRequest> request) {
+        return call(
                 AdminProtocolServiceGrpc.getSetConfigurationMethod(),
-                ClientProtoUtils.toSetConfigurationRequestProto(request),
                 request,
+                ClientProtoUtils::toSetConfigurationRequestProto,
                 ClientProtoUtils::toRaftClientReplyProto);
+    }
+
+    /** Ratis's object gets a call id of its own, because Netty RPC finds the request of a reply by that id. */
+    private static <T extends RaftClientRequest, Q, R> AdminCall<Q, R> call(
+            MethodDescriptor<Q, R> method,
+            LongFunction<T> request,
+            Function<T, Q> encodeRequest,
+            Function<RaftClientReply, R> encodeReply) {
+        Q message = encodeRequest.apply(request.apply(NO_CALL_ID));
+        return new AdminCall<>(method, message, request.apply(CallId.getAndIncrement()), encodeReply);
     }
 
     private void sendToLeader(RaftPeer leader, AdminCall<?, RaftClientReplyProto> call, TimeDuration limit)

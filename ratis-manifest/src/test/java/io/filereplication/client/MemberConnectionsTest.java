@@ -30,6 +30,7 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.server.GrpcServices;
 import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.proto.netty.NettyProtos.RaftNettyServerRequestProto;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientReply;
@@ -37,7 +38,9 @@ import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
+import org.apache.ratis.protocol.exceptions.ReconfigurationInProgressException;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.rpc.SupportedRpcType;
@@ -257,6 +260,50 @@ class MemberConnectionsTest {
         assertThat(send(connections, GROUP, "now").get().isSuccess()).isTrue();
         assertThat(new AdminClient(connections).info(GROUP, peer).getGroup().getPeers())
                 .containsExactly(peer);
+    }
+
+    /** Netty RPC finds the request of a reply by its call id, and sends no second request with a pending id. */
+    @Test
+    void administrativeRequestsWithoutGrpcHaveDifferentCallIds() throws Exception {
+        RaftConfigKeys.Rpc.setType(properties, SupportedRpcType.NETTY);
+        ServerSocket silent = listen();
+        AdminClient admin = new AdminClient(connections(LONG_MILLIS));
+        ExecutorService callers = Executors.newCachedThreadPool();
+        closer.add(callers::shutdownNow);
+        SetConfigurationRequest.Arguments change = SetConfigurationRequest.Arguments.newBuilder()
+                .setServersInNewConf(List.of(peer))
+                .build();
+
+        var unused = callers.submit(() -> {
+            admin.changeMembers(GROUP, peer, change);
+            return null;
+        });
+        Socket accepted = closer.add(silent.accept());
+        accepted.setSoTimeout(LONG_MILLIS / 2);
+        var held = RaftNettyServerRequestProto.parseDelimitedFrom(accepted.getInputStream());
+        var unusedToo = callers.submit(() -> admin.list(peer));
+        var next = RaftNettyServerRequestProto.parseDelimitedFrom(accepted.getInputStream());
+
+        assertThat(next.getGroupListRequest().getRpcRequest().getCallId())
+                .isNotEqualTo(held.getSetConfigurationRequest().getRpcRequest().getCallId());
+    }
+
+    @Test
+    void aLeaderThatWaitsForANewMemberRejectsTheNextChangeAsBusy() throws Exception {
+        RaftServerConfigKeys.setStagingTimeout(properties, TimeDuration.valueOf(LONG_MILLIS, TimeUnit.MILLISECONDS));
+        startServer();
+        AdminClient admin = new AdminClient(connections(LONG_MILLIS));
+        RaftPeer absent = RaftPeer.newBuilder()
+                .setId("n3")
+                .setAddress("127.0.0.1:" + FreePorts.next())
+                .build();
+        SetConfigurationRequest.Arguments change = SetConfigurationRequest.Arguments.newBuilder()
+                .setServersInNewConf(List.of(peer, absent))
+                .build();
+
+        await().atMost(Duration.ofMillis(LONG_MILLIS))
+                .untilAsserted(() -> assertThatThrownBy(() -> admin.changeMembers(GROUP, peer, change))
+                        .isInstanceOf(ReconfigurationInProgressException.class));
     }
 
     @Test
