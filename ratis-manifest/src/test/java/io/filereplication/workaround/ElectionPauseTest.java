@@ -82,8 +82,9 @@ class ElectionPauseTest {
     }
 
     private void remove(Reason reason) {
-        synchronized (division) {
-            pause.remove(reason, division);
+        RaftServer.Division locked = division;
+        synchronized (locked) {
+            pause.remove(reason, locked);
         }
     }
 
