@@ -52,6 +52,7 @@ final class Killer {
         try {
             var unused = threads.submit(() -> process.errorReader(UTF_8).lines().forEach(System.err::println));
             GroupChecks.await(victim + " has started", victim::groupIds);
+            program.removeLeftGroups(kill.server());
             if (kill.role() == GroupStep.Role.LEADER) {
                 GroupChecks.await(victim + " leads " + watched, () -> handOver(members));
             }
