@@ -28,6 +28,9 @@ final class S3Benchmark {
     private static final int PART_BYTES = 16 << 20;
     private static final int HUGE_PART_BYTES = 512 << 20;
     private static final int MAX_WARM_UP_BYTES = 64 << 20;
+    /** The compiler needs about five large puts, so the warm figure is that of the next one. */
+    private static final int WARM_LARGE_PUT = 6;
+
     private static final Duration COLD_TIME = Duration.ofMinutes(1);
 
     private final Workspace workspace;
@@ -53,6 +56,7 @@ final class S3Benchmark {
         GET_4K("GET", 1, 1),
         LIST("key", 1, 3),
         PUT_LARGE("MB", 1e6, 1),
+        PUT_LARGE_WARM("MB", 1e6, 1),
         GET_LARGE("MB", 1e6, 1.2),
         RANGES_1M("MB", 1e6, 1),
         PUT_PARTS("MB", 1e6, 1);
@@ -300,6 +304,19 @@ final class S3Benchmark {
                         () -> addVerified(
                                 Figure.PUT_PARTS, other, parts, () -> workload.putInParts(other, parts, PART_BYTES)));
             }
+            if (has(Row.LARGE)) {
+                warmLargePut();
+            }
+        }
+
+        /** Comes last, so that the other rows do not depend on whether it is selected. */
+        private void warmLargePut() throws Exception {
+            String target = BUCKET + "/large";
+            for (int put = 2; put < WARM_LARGE_PUT; put++) {
+                workload.put(S3Content.fresh(settings.largeBytes()), target);
+            }
+            S3Content content = S3Content.fresh(settings.largeBytes());
+            addVerified(Figure.PUT_LARGE_WARM, content, target, () -> workload.put(content, target));
         }
 
         private void addWarm(Figure figure, int warmUpDivisor, Load load) throws Exception {
