@@ -139,7 +139,8 @@ public final class FileReplicationServer implements AutoCloseable {
      * <p>If you set {@link FileReplicationConfigKeys#REMOVE_TIMEOUT_KEY}, the blocking {@code groupManagement} waits
      * after it has removed a group that no longer listed this server, for as long as the files are moving away. The
      * wait holds no lock of the server, and does not change Ratis's reply. It also ends after the timeout, at an
-     * interrupt, at {@link #close()}, and when the group is added again.
+     * interrupt, at {@link #close()}, and when the group is added again. The default is 0, because some programs hold a
+     * lock during that call.
      *
      * <p>Ratis itself passes {@link #server()} to state machines, and lists the file groups to remote clients.
      */
