@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assumptions.assumeThat;
 
 import io.filereplication.cluster.Commands;
+import io.filereplication.disk.Trees;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -13,6 +14,7 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
 import javax.tools.ToolProvider;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
@@ -26,7 +28,11 @@ import org.junit.jupiter.api.io.TempDir;
 class MixedApplicationIT {
     private static final List<String> SERVERS = List.of("n1", "n2", "n3");
     private static final List<String> FILES = List.of("put", "stream", "replace", "move", "further");
-    private static final List<String> OTHER_CALLS = List.of("delete", "count", "read", "view", "event");
+    private static final List<String> CALLS_OF_A_NODE =
+            List.of("put", "stream", "replace", "move", "delete", "read", "view", "event");
+    private static final List<String> CALLS_OF_A_SERVER = Stream.concat(
+                    CALLS_OF_A_NODE.stream(), Stream.of("further", "count"))
+            .toList();
 
     @TempDir
     Path home;
@@ -35,6 +41,7 @@ class MixedApplicationIT {
             Path.of(System.getProperty("released.jar", "")).toAbsolutePath();
 
     private Commands commands;
+    private List<String> calls = CALLS_OF_A_SERVER;
 
     private record Build(Class<?> main, Path jar) {}
 
@@ -65,21 +72,65 @@ class MixedApplicationIT {
         upgradeAndGoBack(ReleasedBuilderApplication.class, newJar, newJar, newJar);
     }
 
+    /** Each build replaces a lost disk, so the other one starts on a member whose id it has not generated. */
+    @Test
+    void aServiceThatHasReplacedADiskIsUpgradedAndGoesBackUnderLoad() throws Exception {
+        assumeThat(released.getFileName().toString())
+                .as("configure came with 0.8.0")
+                .doesNotContain("41f6ac2", "4bd12410", "713c3cfa", "2ce4aed9", "a07e163a", "145e5e72", "cf607b22");
+        calls = CALLS_OF_A_NODE;
+        Build before = new Build(ReleasedNodeApplication.class, released);
+        Build upgraded = new Build(ReleasedNodeApplication.class, Commands.archivedJar());
+        try (Commands running = new Commands(home)) {
+            startAll(running, before);
+            List<String> members = replaceTheDisk("n1", before);
+
+            restartWith(upgraded, upgraded, upgraded);
+            assertThat(running.members("n2")).containsExactlyInAnyOrderElementsOf(members);
+            members = replaceTheDisk("n3", upgraded);
+
+            restartWith(before, before, before);
+            assertThat(running.members("n2")).containsExactlyInAnyOrderElementsOf(members);
+            for (String id : SERVERS) {
+                running.awaitWell(id);
+                running.on(id, "verify", "put/").succeeds();
+            }
+        }
+    }
+
+    /** Returns the ids of the members after the new id has replaced the old one, which takes about 30 s. */
+    private List<String> replaceTheDisk(String id, Build build) throws Exception {
+        commands.kill(id);
+        for (String lost : List.of("raft", "files", "views")) {
+            Trees.delete(commands.directory(id).resolve(lost));
+        }
+        start(id, build);
+        commands.await(id + " has a new id", () -> !commands.members("n2").contains(id));
+        awaitEachCallOn(SERVERS);
+        List<String> members = commands.members("n2");
+        assertThat(members).hasSameSizeAs(SERVERS).anyMatch(member -> member.startsWith(id + "-"));
+        return members;
+    }
+
     private void upgradeAndGoBack(Class<?> main, Build... upgraded) throws Exception {
-        compileAgainstTheRelease(main);
         Build before = new Build(main, released);
         try (Commands running = new Commands(home)) {
-            commands = running;
-            for (String id : SERVERS) {
-                start(id, before);
-            }
-            awaitEachCallOn(SERVERS);
+            startAll(running, before);
 
             restartWith(upgraded);
             running.awaitWell("n3");
             running.on("n3", "verify", "put/").succeeds();
             restartWith(before, before, before);
         }
+    }
+
+    private void startAll(Commands running, Build build) throws IOException {
+        commands = running;
+        compileAgainstTheRelease(build.main());
+        for (String id : SERVERS) {
+            start(id, build);
+        }
+        awaitEachCallOn(SERVERS);
     }
 
     /** The compiler also compiles the sources that {@code main} uses. */
@@ -145,7 +196,7 @@ class MixedApplicationIT {
                         .skip(earlier.get(id))
                         .map(words -> words[0])
                         .toList();
-                return kinds.containsAll(FILES) && kinds.containsAll(OTHER_CALLS);
+                return kinds.containsAll(calls);
             });
         }
     }
@@ -172,15 +223,14 @@ class MixedApplicationIT {
             Path file = commands.published(id, words[1]);
             return Files.exists(file)
                     && Arrays.equals(
-                            Files.readAllBytes(file),
-                            ReleasedApplication.content(words[1], Integer.parseInt(words[2])));
+                            Files.readAllBytes(file), ReleasedWorkload.content(words[1], Integer.parseInt(words[2])));
         }
         return !words[0].equals("delete") || Files.notExists(commands.published(id, words[1]));
     }
 
     /** The words of each complete line. */
     private List<String[]> reports(String id) throws IOException {
-        Path file = commands.directory(id).resolve(ReleasedApplication.REPORT);
+        Path file = commands.directory(id).resolve(ReleasedWorkload.REPORT);
         String text = Files.exists(file) ? Files.readString(file) : "";
         return text.substring(0, text.lastIndexOf('\n') + 1)
                 .lines()
