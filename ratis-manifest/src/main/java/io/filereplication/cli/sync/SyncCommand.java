@@ -23,7 +23,9 @@ import picocli.CommandLine.Parameters;
         name = "sync",
         description = {
             "Makes the files below a path equal to those of a local directory, in one atomic change. Copies only the files that differ.",
-            "More than 10,000 differences are applied in several changes: data files first, then logs and markers such as _SUCCESS, then deletes.",
+            "More than 10,000 differences are applied in several changes. Data files come first, then the files"
+                    + " that refer to them or mark them as complete, such as _delta_log/ and _SUCCESS, and deletes"
+                    + " last.",
             "A file differs if it has other content or attributes, or if this node has lost it. A source is"
                     + " not read again while its inode, size, mtime and ctime stay the same, except on file systems"
                     + " such as FAT, SMB and FUSE. You may delete the cache at any time.",
