@@ -80,7 +80,7 @@ class ReadmeTest {
                 .toList();
 
         assertThat(ratios)
-                .hasSize(6)
+                .hasSize(7)
                 .allMatch(ratio -> performance.contains("| " + ratio + " (")
                         || performance.contains(" " + ratio + " times as fast"));
     }
@@ -199,10 +199,12 @@ class ReadmeTest {
 
     @Test
     void theManualDoesNotSendUsersToTheEdgeCases() throws Exception {
-        Path manual = Documents.root().resolve("docs");
+        Path root = Documents.root();
+        List<Path> forUsers = List.of(root.resolve("docs"), root.resolve("README.md"), root.resolve("SECURITY.md"));
 
         assertThat(Documents.all())
-                .filteredOn(page -> page.startsWith(manual) && !page.startsWith(manual.resolve("internals")))
+                .filteredOn(page -> forUsers.stream().anyMatch(page::startsWith))
+                .filteredOn(page -> !page.startsWith(root.resolve("docs/internals")))
                 .isNotEmpty()
                 .noneMatch(page -> contentOf(page.toFile()).contains("edge-cases.md"));
     }
