@@ -4,7 +4,7 @@
 # The archive has published, replaced, deleted, foreign and half received files, a file that was never registered, several writer
 # sessions, two snapshots with their lists, an open log segment, a node that made its own id, S3 objects and markers, a completed
 # and an unfinished multipart upload, a backup, a backup of a prefix, a trash, a put from a stream that was being forwarded,
-# the ids of the storage roots, and published files with a second name in kept/. A fourth node waits to be added, and has only the marker
+# the ids of the storage roots, the owners of the logs, and published files with a second name in kept/. A fourth node waits to be added, and has only the marker
 # of a first replay.
 # Needs gcc and curl.
 set -euo pipefail
@@ -201,6 +201,7 @@ done
 has_prefetch
 [ -n "$(find n2/files/.filereplication/kept -samefile n2/files/last.txt)" ]
 [ -n "$(find n3/raft -name node-id)" ]
+grep -q '^id=n3-' n3/raft/*/current/owner
 grep -q deleted/large deleted.json
 grep -q deleted/small deleted.json
 [ -s replaced.json ]

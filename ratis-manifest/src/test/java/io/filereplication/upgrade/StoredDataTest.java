@@ -13,6 +13,7 @@ import io.filereplication.beside.RecordFormat;
 import io.filereplication.cli.Said;
 import io.filereplication.config.NodeKeys;
 import io.filereplication.disk.Names;
+import io.filereplication.manifest.LogOwner;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.ProcessSettings;
@@ -80,6 +81,8 @@ class StoredDataTest {
     /** These archives have no witnesses, and no marker of a first replay. */
     private static final Pattern BEFORE_FIRST_REPLAY = Pattern.compile("[a-z]+-0\\.([1-7]\\.|8\\.0-1e9679e0)");
 
+    private static final Pattern BEFORE_OWNERS = Pattern.compile("nodes-0\\.[1-8]\\.");
+
     /** The state of the completed upload, that of the unfinished one, and its part. */
     private static final int HIDDEN_FILES = 3;
 
@@ -131,20 +134,24 @@ class StoredDataTest {
         }
     }
 
+    static List<Path> nodesWithOwners() throws Exception {
+        return except(BEFORE_OWNERS, nodes());
+    }
+
     static List<Path> applicationsWithMovedGroups() throws Exception {
-        return applicationsExcept(BEFORE_MOVED_GROUPS);
+        return except(BEFORE_MOVED_GROUPS, applications());
     }
 
     static List<Path> applicationsWithStoredHistories() throws Exception {
-        return applicationsExcept(BEFORE_STORED_HISTORIES);
+        return except(BEFORE_STORED_HISTORIES, applications());
     }
 
     static List<Path> applicationsWithAFirstReplay() throws Exception {
-        return applicationsExcept(BEFORE_FIRST_REPLAY);
+        return except(BEFORE_FIRST_REPLAY, applications());
     }
 
-    private static List<Path> applicationsExcept(Pattern older) throws Exception {
-        return applications().stream()
+    private static List<Path> except(Pattern older, List<Path> archives) {
+        return archives.stream()
                 .filter(archive ->
                         !older.matcher(archive.getFileName().toString()).lookingAt())
                 .toList();
@@ -213,6 +220,16 @@ class StoredDataTest {
         if (hasFirstReplay(archive)) {
             assertThat(keys).contains("witnesses", "witness.0.n3").anyMatch(key -> key.startsWith("removal."));
         }
+    }
+
+    /** A node would hide an owner that it cannot read, because it then stores itself as the owner. */
+    @ParameterizedTest
+    @MethodSource("nodesWithOwners")
+    void theOwnerOfALogHasItsNameAndItsGeneratedId(Path archive) throws Exception {
+        unpack(archive);
+        Path log = RaftDirectory.list(home.resolve("n3/raft"), "*-*").get(0);
+
+        assertThat(LogOwner.stored(log)).asString().matches("n3 \\(id n3-[a-z0-9]{5}\\)");
     }
 
     private static boolean hasFirstReplay(Path archive) {
@@ -383,7 +400,7 @@ class StoredDataTest {
         boolean hasS3 = !BEFORE_S3.matcher(archive.getFileName().toString()).lookingAt();
         try (RunningNode n1 = start("n1", false);
                 RunningNode n2 = start("n2", hasS3);
-                RunningNode n3 = isFirstBuild ? start("n3", false) : startWithItsStoredId("n3")) {
+                RunningNode n3 = isFirstBuild ? start("n3", false) : startWithItsStoredId(archive)) {
             List<JsonObject> deleted = Said.json(Files.readString(home.resolve("deleted.json"))).stream()
                     .filter(file -> !file.get("path").getAsString().equals(MOVED_AWAY))
                     .toList();
@@ -630,16 +647,20 @@ class StoredDataTest {
                         address)));
     }
 
-    /** The node has no id in its settings. Its list has the name of this machine in its place. */
-    private RunningNode startWithItsStoredId(String listed) throws Exception {
-        String machine = System.getenv("HOSTNAME");
-        if (machine == null || machine.isBlank()) {
-            machine = InetAddress.getLocalHost().getHostName();
-        }
-        String peers = PEERS.replace(listed + "=", machine + "=");
+    /** n3 has no id in its settings. If its log has no owner yet, its entry in the list may have a new name. */
+    private RunningNode startWithItsStoredId(Path archive) throws Exception {
+        String name = nodesWithOwners().contains(archive) ? "n3" : "renamed";
         return RunningNode.start(ProcessSettings.of(
-                home.resolve(listed),
-                Map.of(NodeKeys.JOIN, "true", NodeKeys.PEERS, peers, NodeKeys.HTTP, ProcessSettings.OFF)));
+                home.resolve("n3"),
+                Map.of(
+                        NodeKeys.MACHINE,
+                        name,
+                        NodeKeys.JOIN,
+                        "true",
+                        NodeKeys.PEERS,
+                        PEERS.replace("n3=", name + "="),
+                        NodeKeys.HTTP,
+                        ProcessSettings.OFF)));
     }
 
     private static List<String> paths(List<JsonObject> entries) {
