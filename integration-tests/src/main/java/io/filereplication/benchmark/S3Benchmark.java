@@ -309,7 +309,7 @@ final class S3Benchmark {
             }
         }
 
-        /** Comes last, so that the other rows do not depend on whether it is selected. */
+        /** Comes last, so that its puts do not warm the nodes for the other figures. */
         private void warmLargePut() throws Exception {
             String target = BUCKET + "/large";
             for (int put = 2; put < WARM_LARGE_PUT; put++) {
