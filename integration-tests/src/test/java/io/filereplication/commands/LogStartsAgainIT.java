@@ -75,7 +75,7 @@ class LogStartsAgainIT {
                     .allMatch(member ->
                             member.getStructValue().getFieldsOrThrow("holds").getBoolValue());
 
-            assertThat(commands.on("n1", "status", "--local").succeeds().out()).contains("'verify --accept'");
+            assertThat(commands.on("n1", "status", "--local").succeeds().out()).contains("'fr verify --accept'");
             assertThat(commands.on("n1", "verify", "other/", "--accept").err()).contains("Nothing was done");
             commands.on("n1", "verify", "--accept").succeeds();
             commands.await("it is removed", () -> !Files.exists(commands.published("n1", "unregistered.txt")));

@@ -45,7 +45,7 @@ class MembersIT {
             commands.start("n2", "--join", "--peer", n2, "--listen", "127.0.0.1:" + raftPort + ":" + streamPort);
             awaitCommands("n1");
             awaitCommands("n2");
-            assertThat(commands.on("n2", "status").out()).contains("not in a group yet", "'member add'");
+            assertThat(commands.on("n2", "status").out()).contains("not in a group yet", "'fr member add'");
             int nobody = FreePorts.next();
             // On a busy machine, n2 does not answer at its other port either for a moment.
             commands.await("only the port for files does not answer", () -> {

@@ -275,7 +275,9 @@ class CommandLineTest {
 
         assertThat(removed)
                 .isEqualTo(new Said(
-                        3, "gone is removed\n", "No file is registered as never: 'ls' lists the registered files\n"));
+                        3,
+                        "gone is removed\n",
+                        "No file is registered as never: 'fr ls' lists the registered files\n"));
         assertThat(again.code()).isEqualTo(ExitCode.NOT_FOUND.number());
         assertThat(forced.code()).isZero();
         assertThat(ask("stat", "gone").code()).isEqualTo(ExitCode.NOT_FOUND.number());
@@ -459,7 +461,7 @@ class CommandLineTest {
             assertThat(said.code()).as(said.err()).isEqualTo(ExitCode.USAGE.number());
             assertThat(said.err()).hasLineCount(1);
         });
-        assertThat(withoutSecret.err()).contains("'secret generate'");
+        assertThat(withoutSecret.err()).contains("'fr secret generate'");
         assertThat(withReadableSecret.err()).contains("node.secrets", "chmod o-rwx");
         assertThat(withWrongKey.err()).contains("node.tls.key", "openssl pkcs8");
     }
@@ -517,7 +519,7 @@ class CommandLineTest {
         Said noSource = ask("put", work.resolve("none").toString(), "x");
 
         assertThat(missing)
-                .isEqualTo(new Said(3, "", "No file is registered as no/such: 'ls' lists the registered files\n"));
+                .isEqualTo(new Said(3, "", "No file is registered as no/such: 'fr ls' lists the registered files\n"));
         assertThat(verbose.err()).contains("\tat io.filereplication");
         assertThat(wrongPath.code()).isEqualTo(ExitCode.USAGE.number());
         assertThat(wrongPath.err()).hasLineCount(1);

@@ -19,6 +19,7 @@ import picocli.CommandLine;
 
 /**
  * A program that embeds the library has no {@code fr}, so the library's messages name none of its commands and options.
+ * The messages of {@code fr} name each command in full.
  */
 class LibraryMessagesTest {
     private static final Path MANIFEST = Path.of("src", "main", "java", "io", "filereplication");
@@ -27,14 +28,13 @@ class LibraryMessagesTest {
     private static final Pattern TOKEN =
             Pattern.compile("(?s)//[^\\n]*+|/\\*.*?\\*/|'\\\\?.'|\"\"\".*?\"\"\"|\"(?:[^\"\\\\]++|\\\\.)*+\"");
 
+    private static final CommandLine FR =
+            Main.commandLine(new Streams(InputStream.nullInputStream(), System.out, System.err, false));
     private static final Pattern OF_FR = commandsAndOptions();
 
     private static Pattern commandsAndOptions() {
         List<String> patterns = new ArrayList<>(List.of("\\bfr [a-z]"));
-        collect(
-                "",
-                Main.commandLine(new Streams(InputStream.nullInputStream(), System.out, System.err, false)),
-                patterns);
+        collect("", FR, patterns);
         return Pattern.compile(String.join("|", patterns));
     }
 
@@ -49,12 +49,36 @@ class LibraryMessagesTest {
         });
     }
 
-    private static List<String> offendingStrings(String source) {
+    private static List<String> offendingStrings(String source, Pattern offence) {
         return TOKEN.matcher(source.replaceAll("\"\\s+\\+ \"", ""))
                 .results()
                 .map(MatchResult::group)
-                .filter(token -> token.startsWith("\"") && OF_FR.matcher(token).find())
+                .filter(token ->
+                        token.startsWith("\"") && offence.matcher(token).find())
                 .toList();
+    }
+
+    private static List<String> offendingStrings(List<Path> sources, Pattern offence) throws IOException {
+        assertThat(sources).hasSizeGreaterThan(100);
+        List<String> found = new ArrayList<>();
+        for (Path source : sources) {
+            offendingStrings(Files.readString(source), offence)
+                    .forEach(text -> found.add(source.getFileName() + ": " + text));
+        }
+        return found;
+    }
+
+    /** An operator who reads 'rm' may use the shell's command. */
+    @Test
+    void eachQuotedCommandBeginsWithFr() throws IOException {
+        Pattern withoutFr =
+                Pattern.compile("'(" + String.join("|", FR.getSubcommands().keySet()) + ")[' ]");
+        try (Stream<Path> files = Files.walk(MANIFEST)) {
+            List<Path> sources =
+                    files.filter(file -> file.toString().endsWith(".java")).toList();
+
+            assertThat(offendingStrings(sources, withoutFr)).isEmpty();
+        }
     }
 
     @Test
@@ -70,13 +94,8 @@ class LibraryMessagesTest {
                     .filter(file -> !file.endsWith("config/NodeKeys.java") && !file.endsWith("plugin/NodeServer.java"))
                     .toList();
         }
-        List<String> found = new ArrayList<>();
-        for (Path source : sources) {
-            offendingStrings(Files.readString(source)).forEach(text -> found.add(source.getFileName() + ": " + text));
-        }
 
-        assertThat(sources).hasSizeGreaterThan(100);
-        assertThat(found)
+        assertThat(offendingStrings(sources, OF_FR))
                 .as("Name the way out in the terms of the API, and add the command to Advice")
                 .isEmpty();
     }
@@ -84,7 +103,7 @@ class LibraryMessagesTest {
     @ParameterizedTest
     @ValueSource(strings = {"see 'status'", "run fr ls", "start it with --join", "use member\"\n + \" add"})
     void findsACommandInAStringButNotInAComment(String text) {
-        assertThat(offendingStrings("fail('\"', \"" + text + "\");")).hasSize(1);
-        assertThat(offendingStrings("/* \"" + text + "\" */")).isEmpty();
+        assertThat(offendingStrings("fail('\"', \"" + text + "\");", OF_FR)).hasSize(1);
+        assertThat(offendingStrings("/* \"" + text + "\" */", OF_FR)).isEmpty();
     }
 }

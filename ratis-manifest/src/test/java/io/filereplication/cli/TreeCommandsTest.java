@@ -185,7 +185,7 @@ class TreeCommandsTest {
 
     @Test
     void aDirectoryWithoutTheOptionIsRejectedWithTheOption() {
-        assertThat(ask("put", work.toString(), "plain/").err()).contains("'put -r'");
+        assertThat(ask("put", work.toString(), "plain/").err()).contains("'fr put -r'");
     }
 
     @Test

@@ -161,7 +161,7 @@ class ReplacedMachineTest {
 
         start("n3");
 
-        awaitStatus("n3", "No member has sent single", "'member remove --force'");
+        awaitStatus("n3", "No member has sent single", "'fr member remove --force'");
         assertThat(voters("n1")).containsExactlyInAnyOrder("n1", "n2", "n3");
         assertThat(fr("n1", "member", "remove", "n3", "--force", "--wait", "2m").code())
                 .isZero();

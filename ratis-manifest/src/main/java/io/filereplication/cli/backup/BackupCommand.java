@@ -35,7 +35,7 @@ import picocli.CommandLine.Parameters;
         name = "backup",
         description = {
             "Writes all files of one log index, with their attributes and times, into a new directory below DIRECTORY, such as "
-                    + "2026-12-24T18-59-53Z. 'restore --from' brings them back.",
+                    + "2026-12-24T18-59-53Z. 'fr restore --from' brings them back.",
             "On the same disk as the node's files, a backup consists of hard links and needs no space. On another disk, only the files that the"
                     + " previous backup lacks are copied, and an interrupted backup is continued. Every file is hashed. Never modify the files of a backup.",
             "--list, --check and --prune write no backup, and need no node.",
@@ -142,10 +142,10 @@ public final class BackupCommand extends ControlCommand {
         if (!surplus.isEmpty()) {
             String meant = GUESSES.getOrDefault(directory.toString(), GUESSES.get(surplus.get(0)));
             mistake = meant != null
-                    ? "'backup' has no subcommands: write 'backup DIRECTORY " + meant + "'"
+                    ? "'fr backup' has no subcommands: write 'fr backup DIRECTORY " + meant + "'"
                     : "'" + Paths.printable(surplus.get(0))
                             + "' is one argument too many: name only the directory of all backups."
-                            + " --prefix chooses files, and 'restore --from' restores them";
+                            + " --prefix chooses files, and 'fr restore --from' restores them";
         } else if (tasks > 1) {
             mistake = "Give only one of --list, --check and --prune";
         } else if (tasks == 1 && (local || (!prune && !prefix().isEmpty()))) {
@@ -188,7 +188,7 @@ public final class BackupCommand extends ControlCommand {
         if (meant != null) {
             // No failure, because 0.2.0 accepts every name.
             streams.notice("'" + directory + "' is taken for the directory of a new backup, " + backups
-                    + ". You may mean 'backup DIRECTORY " + meant + "'. If not, write ./" + directory);
+                    + ". You may mean 'fr backup DIRECTORY " + meant + "'. If not, write ./" + directory);
         }
         String name = freeName(backups);
         Map<String, Long> totals;

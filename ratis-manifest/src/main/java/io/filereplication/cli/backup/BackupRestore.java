@@ -281,7 +281,7 @@ final class BackupRestore {
         }
         if (same > 0 && !canConfirm) {
             streams.notice(
-                    "The node has an older release, which cannot tell if it has the bytes of registered files: run 'verify'");
+                    "The node has an older release, which cannot tell if it has the bytes of registered files: run 'fr verify'");
         }
         if (!command.output.json && same > 0) {
             streams.result(same + (same == 1 ? " file was" : " files were") + " already up to date");

@@ -175,7 +175,7 @@ final class KeptRestore {
         if (span != null && command.since == null && command.removedFrom == null) {
             requireShort(span, commit);
         }
-        String wayOut = "'restore --list' shows each removal, and marks those that look like a compaction";
+        String wayOut = "'fr restore --list' shows each removal, and marks those that look like a compaction";
         if (span != null && !span.first().equals(span.last())) {
             wayOut += ". " + howToUndo(span.last(), commit);
         }
@@ -187,7 +187,7 @@ final class KeptRestore {
         if (span.first().from().plus(MAX_UNBOUNDED_SPAN).isBefore(span.last().until())) {
             throw ExitCode.REFUSED.because("These " + span.files() + " files were deleted or replaced between "
                     + age(span.first().from()) + " and " + age(span.last().until())
-                    + " ago, and some of these changes may have been intended. Nothing was done: see 'restore --list', and say how far"
+                    + " ago, and some of these changes may have been intended. Nothing was done: see 'fr restore --list', and say how far"
                     + " to go back with --removed-from or --since. " + howToUndo(span.last(), commit));
         }
     }
@@ -248,12 +248,12 @@ final class KeptRestore {
         for (String path : unrestored) {
             if (command.version != null) {
                 streams.notice("This node keeps no version " + command.version + " of " + path
-                        + ": 'restore --list' shows the versions that it keeps");
+                        + ": 'fr restore --list' shows the versions that it keeps");
             } else if (paths.lacksSlash(path)) {
                 streams.notice(path + " was a directory: write " + path + "/ to restore its files");
             } else if (!command.output.json && (command.removedFrom != null || command.removedUntil != null)) {
                 streams.notice("This node has nothing to restore for " + path + " within these bounds."
-                        + " Each member records its own times: take them from 'restore --list' on this node");
+                        + " Each member records its own times: take them from 'fr restore --list' on this node");
             } else {
                 Commit.print(ByteString.copyFromUtf8(path), PathOutcome.NOT_KEPT, command);
             }

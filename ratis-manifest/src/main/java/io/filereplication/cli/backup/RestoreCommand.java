@@ -31,7 +31,7 @@ import picocli.CommandLine.Parameters;
             "With --from, restores the files of a backup, with their attributes and times, and checks the SHA-256 of each. "
                     + "This includes registered files whose bytes the node has lost.",
             "If a file in the backup is damaged, the command skips it, deletes nothing, and exits with 3. A"
-                    + " large restore proceeds like 'sync', and can be repeated. It needs about 700 bytes for each"
+                    + " large restore proceeds like 'fr sync', and can be repeated. It needs about 700 bytes for each"
                     + " file in $TMPDIR, or twice as much with --delete.",
             "To restore a directory from the trash, give --removed-from or --since if its removals are more"
                     + " than ten minutes apart.",
@@ -147,7 +147,7 @@ public final class RestoreCommand extends ControlCommand {
         if (list != null && (from != null || selectsVersions() || dryRun)) {
             mistake =
                     "--list is for the versions that a node keeps, and takes none of --from, --from-version, --since, --removed-from, --removed-until and --dry-run."
-                            + " 'backup DIRECTORY --list' lists backups";
+                            + " 'fr backup DIRECTORY --list' lists backups";
         } else if (from == null && (to != null || delete)) {
             mistake = "--to and --delete are for a backup: add --from DIRECTORY";
         } else if ("".equals(to)) {

@@ -68,7 +68,7 @@ public record ChangeStep(Kind kind, FilePath path, ChangeProto request, String s
     public static ChangeStep put(String source, String path, Map<String, String> attributes) throws CommandFailure {
         if (!source.equals(STANDARD_INPUT)) {
             if (Files.isDirectory(Path.of(source))) {
-                throw ExitCode.USAGE.because(source + " is a directory: name its files, or use 'put -r'");
+                throw ExitCode.USAGE.because(source + " is a directory: name its files, or use 'fr put -r'");
             }
             requireFile(Path.of(source));
         }

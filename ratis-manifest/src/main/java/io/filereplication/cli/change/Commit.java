@@ -60,7 +60,7 @@ public final class Commit {
 
     private static CommandFailure tooLarge(String what) {
         return ExitCode.USAGE.because(
-                "One change cannot have " + what + ". Nothing was done: split it, or use 'sync' or 'put -r'");
+                "One change cannot have " + what + ". Nothing was done: split it, or use 'fr sync' or 'fr put -r'");
     }
 
     /**
@@ -272,10 +272,10 @@ public final class Commit {
             case REMOVED -> path + " is removed";
             case ABSENT ->
                 "No file is registered as " + path
-                        + ": 'ls' lists the registered files, and 'rm -r' deletes a directory";
+                        + ": 'fr ls' lists the registered files, and 'fr rm -r' deletes a directory";
             case NOT_KEPT ->
                 "This node keeps no deleted file " + path
-                        + ": 'restore --list' shows the files that it keeps. Another node may have the file";
+                        + ": 'fr restore --list' shows the files that it keeps. Another node may have the file";
             case DAMAGED -> path + " is damaged in the backup, so it is not restored";
         };
         if (!isRemoved) {

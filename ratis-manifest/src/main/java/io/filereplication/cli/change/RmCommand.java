@@ -22,7 +22,7 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "rm",
         description = {
-            "Deletes files from the cluster in one atomic change. They go to the trash of each node, by default for a day: see 'restore' and 'trash empty'.",
+            "Deletes files from the cluster in one atomic change. They go to the trash of each node, by default for a day: see 'fr restore' and 'fr trash empty'.",
             "If they do not all fit into the trash, the command warns, and asks for confirmation on a terminal.",
             "A directory or a list with more than 10,000 files is deleted in several changes."
         })
@@ -75,7 +75,7 @@ public final class RmCommand extends ControlCommand {
         if (all ? hasNames || !recursive : !hasNames) {
             throw ExitCode.USAGE.because(
                     all
-                            ? "--all deletes every file: write 'rm -r --all' without paths, or leave it out"
+                            ? "--all deletes every file: write 'fr rm -r --all' without paths, or leave it out"
                             : "There is nothing to delete: give a PATH, or a list with --files-from");
         }
         // All names are checked before the first is deleted.
@@ -100,7 +100,7 @@ public final class RmCommand extends ControlCommand {
         if (RegisteredFiles.isTop(typed)) {
             throw ExitCode.USAGE.because(
                     "'" + typed + "' would mean every file, perhaps because a variable is empty. Nothing was done:"
-                            + " name a path, or use 'rm -r --all'");
+                            + " name a path, or use 'fr rm -r --all'");
         }
         Name name = Name.of(typed);
         if (name.isDirectory() && !recursive) {
@@ -138,7 +138,7 @@ public final class RmCommand extends ControlCommand {
                 if (files.hasFilesBelow(name.path())) {
                     notRemoved(RegisteredFiles.needsRecursion(name, "rm"));
                 } else if (!force) {
-                    notRemoved("No file is registered as " + name + ": 'ls' lists the registered files");
+                    notRemoved("No file is registered as " + name + ": 'fr ls' lists the registered files");
                 }
             }
         } catch (CommandFailure e) {

@@ -25,7 +25,7 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "trash",
         description =
-                "Empties the trash of deleted and replaced files. 'restore --list' shows them, and 'status' their size.",
+                "Empties the trash of deleted and replaced files. 'fr restore --list' shows them, and 'fr status' their size.",
         synopsisSubcommandLabel = "COMMAND",
         mixinStandardHelpOptions = true)
 public final class TrashCommand {
@@ -59,7 +59,7 @@ public final class TrashCommand {
             if (path != null && RegisteredFiles.isTop(path)) {
                 throw ExitCode.USAGE.because("'" + path
                         + "' would mean the whole trash, perhaps because a variable is empty. Nothing was done:"
-                        + " name a path, or use 'trash empty' without one");
+                        + " name a path, or use 'fr trash empty' without one");
             }
             Name name = path == null ? null : Name.of(path);
             consent.ask(
@@ -90,11 +90,11 @@ public final class TrashCommand {
                     .toList();
             if (!incomplete.isEmpty()) {
                 streams.notice("The trash of " + String.join(", ", incomplete)
-                        + " may still have files: see 'status', and run this command again");
+                        + " may still have files: see 'fr status', and run this command again");
             }
             if (!output.quiet) {
                 if (isRegistered) {
-                    streams.notice("The registered files of " + name + " stay: 'rm' deletes them");
+                    streams.notice("The registered files of " + name + " stay: 'fr rm' deletes them");
                 }
                 streams.notice(
                         "Views and backups keep their copies, as do former members. Paths and attributes stay in the logs");

@@ -37,7 +37,7 @@ public final class CatchUpCommand extends ControlCommand {
 
     private String sentence(Map<String, Long> totals) {
         return wait.isZero()
-                ? "The scan was requested; 'status' shows the missing files"
+                ? "The scan was requested; 'fr status' shows the missing files"
                 : "Caught up: " + totals.getOrDefault("scanned", 0L) + " entries scanned, "
                         + totals.getOrDefault("pulled", 0L) + " files of "
                         + Amounts.size(totals.getOrDefault("pulled_bytes", 0L)) + " pulled";

@@ -34,7 +34,7 @@ public final class MemberCommand {
                 names = "--force",
                 description =
                         "Does not wait until enough remaining voters have every file. Use this if members with the files are lost."
-                                + " A quorum of the voters is still needed, before and after the change; without one, see 'member recover'.")
+                                + " A quorum of the voters is still needed, before and after the change; without one, see 'fr member recover'.")
         boolean force;
 
         Change(Streams streams) {
@@ -81,7 +81,7 @@ public final class MemberCommand {
             description =
                     "Removes a member, whether or not it is running. If the node has --join, it joins again at its next start.")
     public static final class Remove extends Change {
-        @Parameters(paramLabel = "ID", description = "The member's exact id, as 'status' shows it.")
+        @Parameters(paramLabel = "ID", description = "The member's exact id, as 'fr status' shows it.")
         private String member = "";
 
         public Remove(Streams streams) {

@@ -57,7 +57,7 @@ public final class ArgumentCheck {
             // The user may mean U+FFFD itself, for example to remove a file that was registered under such a name.
             if (!Arrays.equals(typed, argument.getBytes(StandardCharsets.UTF_8))) {
                 throw ExitCode.USAGE.because("'" + Paths.printable(argument)
-                        + "' is not valid UTF-8: choose another name; 'put - PATH < FILE' takes a file of any name");
+                        + "' is not valid UTF-8: choose another name; 'fr put - PATH < FILE' takes a file of any name");
             }
         }
     }

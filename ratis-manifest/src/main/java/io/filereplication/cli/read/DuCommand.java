@@ -90,7 +90,7 @@ public final class DuCommand extends ControlCommand {
         if (trash != null && trash.files() > 0 && !output.json && !output.quiet) {
             streams.notice("The trash has another " + Amounts.size(trash.bytes()) + " in "
                     + Amounts.files(trash.files()) + ", the oldest for "
-                    + Amounts.millis(trash.oldestAgeMillis()) + ": 'trash empty' frees it");
+                    + Amounts.millis(trash.oldestAgeMillis()) + ": 'fr trash empty' frees it");
         }
         streams.requireWritten();
         return ExitCode.OK.number();

@@ -10,7 +10,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /** Writes and hashes the bytes of one file that the node sends. */
 final class Reception {
-    static final String DAMAGED = "are not the registered ones: run 'verify' on this node, or ask another";
+    static final String DAMAGED = "are not the registered ones: run 'fr verify' on this node, or ask another";
 
     private final OutputStream out;
     private final MessageDigest digest = Sha256.newDigest();

@@ -25,7 +25,7 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "stat", description = "Shows the file that is registered at a path, and which members have it.")
 public final class StatCommand extends ControlCommand {
-    private static final String IS_DIRECTORY = " is a directory: 'ls' lists its files, and 'du' sums them up";
+    private static final String IS_DIRECTORY = " is a directory: 'fr ls' lists its files, and 'fr du' sums them up";
 
     @Parameters(paramLabel = "PATH", description = "A path in the cluster.")
     private String path = "";
@@ -56,7 +56,7 @@ public final class StatCommand extends ControlCommand {
                         files.hasFilesBelow(wanted)
                                 ? wanted + IS_DIRECTORY
                                 : "No file is registered as " + wanted
-                                        + " on this node: 'ls' lists the registered files");
+                                        + " on this node: 'fr ls' lists the registered files");
             }
             var holders = MembersProto.newBuilder().setPath(Paths.bytes(path)).setWaitMillis(timeout.toMillis());
             files.client().run(RequestProto.newBuilder().setHolders(holders), reply -> members.add(reply.getMember()));

@@ -48,8 +48,8 @@ final class TargetTree {
         }
         for (Path above = existing.toRealPath(); above != null; above = above.getParent()) {
             if (isStorageRoot(above)) {
-                throw ExitCode.USAGE.because(
-                        directory + " is among a node's files, " + above + ": choose a target outside, or use 'cp -r'");
+                throw ExitCode.USAGE.because(directory + " is among a node's files, " + above
+                        + ": choose a target outside, or use 'fr cp -r'");
             }
         }
         root = (exists ? absolute : Files.createDirectory(absolute)).toRealPath();

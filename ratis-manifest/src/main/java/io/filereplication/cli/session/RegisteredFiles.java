@@ -63,12 +63,12 @@ public record RegisteredFiles(ControlClient client, Streams streams) implements 
 
     /** The sentence for a directory that {@code command} takes only with -r. */
     public static String needsRecursion(Object directory, String command) {
-        return directory + " is a directory: use '" + command + " -r'";
+        return directory + " is a directory: use 'fr " + command + " -r'";
     }
 
     public static CommandFailure notFound(Name name) {
         return ExitCode.NOT_FOUND.because(
-                "No file or directory is registered as " + name + ": 'ls' lists the registered files");
+                "No file or directory is registered as " + name + ": 'fr ls' lists the registered files");
     }
 
     /** Waits until the node has applied everything that is committed, so that a change misses no file. */

@@ -174,7 +174,7 @@ public final class Comparison<F> {
                             ? obstacle.path + " is a file, so " + put.path + " cannot be below it"
                             : put.path + " is a directory that contains " + obstacle.path)
                     + ". Nothing was done: "
-                    + (obstacle.action == Action.STAYS ? "use 'sync --delete', or " : "") + "remove "
+                    + (obstacle.action == Action.STAYS ? "use 'fr sync --delete', or " : "") + "remove "
                     + obstacle.path + " first");
         }
         steps.accept(new Step<>(Action.IN_THE_WAY, put.position, obstacle.path, null, obstacle.entry, null));

@@ -27,7 +27,7 @@ import picocli.CommandLine.Parameters;
             "Copies files into the cluster and registers them in one atomic change. Replaces files with the same paths.",
             "When the command succeeds, a majority of the voters holds the files, and a majority has registered them.",
             "With -r, unchanged files are skipped, and up to 10,000 others form one atomic change."
-                    + " More files are put in several changes, with markers such as _SUCCESS last. If the command is interrupted, run it again. See also 'sync'.",
+                    + " More files are put in several changes, with markers such as _SUCCESS last. If the command is interrupted, run it again. See also 'fr sync'.",
             "The command waits up to a minute for members that are down. Nothing is registered if too few"
                     + " voters can store a file, or if the size, inode or time of a source changes meanwhile.",
             "With --files-from, the files are put in the order of the list. A listed link is followed, and"
@@ -48,8 +48,9 @@ public final class PutCommand extends ControlCommand {
 
     @Option(
             names = {"-r", "--recursive"},
-            description = "SOURCE is a directory. Its files get the same names below PATH: with 'put -r out sales/', "
-                    + "out/2026/a.csv becomes sales/2026/a.csv.")
+            description =
+                    "SOURCE is a directory. Its files get the same names below PATH: with 'fr put -r out sales/', "
+                            + "out/2026/a.csv becomes sales/2026/a.csv.")
     private boolean recursive;
 
     @Option(

@@ -46,7 +46,7 @@ public final class SyncCommand extends ControlCommand {
             index = "1",
             paramLabel = "PATH/",
             description =
-                    "A directory in the cluster; '.' is the top. 'sync out sales/' puts out/a.csv as sales/a.csv.")
+                    "A directory in the cluster; '.' is the top. 'fr sync out sales/' puts out/a.csv as sales/a.csv.")
     private String target = "";
 
     @Option(names = "--delete", description = "Deletes the registered files below PATH that the source does not have.")
@@ -101,14 +101,14 @@ public final class SyncCommand extends ControlCommand {
         target = target.equals(".") || target.equals("./") ? "/" : target;
         if (!target.endsWith("/")) {
             throw ExitCode.USAGE.because("'" + Paths.printable(target)
-                    + "' is not a directory in the cluster: end it with '/', as in 'sync out sales/'");
+                    + "' is not a directory in the cluster: end it with '/', as in 'fr sync out sales/'");
         }
         Rules rules = new Rules(
                 attributes.checked(), deletes, deletes && (isForced || deletesEmptied), commit.hasCopies(), false);
         try (TreeChange change = new TreeChange(this, options, source, target, rules)) {
             if (!change.compare(null)) {
                 throw ExitCode.USAGE.because(
-                        "The node's release is too old for 'sync'. Nothing was done: upgrade the node, or use 'put -r'");
+                        "The node's release is too old for 'fr sync'. Nothing was done: upgrade the node, or use 'fr put -r'");
             }
             long deleted = change.count(Action.DELETED, Action.UNSEEN);
             if (change.isSourceEmpty() && deleted > 0 && !isForced) {

@@ -363,7 +363,7 @@ final class TreeChange implements AutoCloseable {
     /** Says on the standard error what the source does not account for, and what the cluster does not store. */
     void printNotes() throws IOException {
         if (!tree.isList()) {
-            name(Action.STAYS, "although the source has no such name ('sync --delete' deletes them)");
+            name(Action.STAYS, "although the source has no such name ('fr sync --delete' deletes them)");
             name(Action.PROTECTED, "because such names are excluded or left out");
             name(
                     Action.UNSEEN,
@@ -390,7 +390,7 @@ final class TreeChange implements AutoCloseable {
             }
         }
         if (count > named) {
-            command.streams.notice("  and " + (count - named) + " more: 'sync --dry-run --json' lists all");
+            command.streams.notice("  and " + (count - named) + " more: 'fr sync --dry-run --json' lists all");
         }
     }
 

@@ -219,7 +219,7 @@ public final class BackupList implements AutoCloseable {
     private CommandFailure damaged(String reason, @Nullable Exception cause) {
         return ExitCode.FAILED.because(
                 "The list " + directory.resolve(FILE) + " is damaged, because " + reason
-                        + ": use another backup, or put the files with 'put -r'",
+                        + ": use another backup, or put the files with 'fr put -r'",
                 cause);
     }
 

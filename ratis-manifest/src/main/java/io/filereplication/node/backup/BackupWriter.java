@@ -318,7 +318,7 @@ public final class BackupWriter {
         } else {
             Files.delete(link);
             notice(entry.path() + " is damaged in " + earlier.directory()
-                    + ", so the new backup does not share it: run 'backup --check'");
+                    + ", so the new backup does not share it: run 'fr backup --check'");
         }
     }
 
@@ -346,7 +346,7 @@ public final class BackupWriter {
             repair(entry);
             if (!tryCopy(entry)) {
                 throw ExitCode.NOT_WELL.because(
-                        entry.path() + " is damaged on this node, and no backup was made: run 'verify' first");
+                        entry.path() + " is damaged on this node, and no backup was made: run 'fr verify' first");
             }
         }
         copiedBytes += entry.sizeBytes();

@@ -152,7 +152,7 @@ public final class Pruning {
             long faults = check.check(backup, (entry, found) -> {});
             if (faults > 0) {
                 hasFoundDamage = true;
-                notices.accept(backup.directory() + " is damaged: 'backup --check' names the files");
+                notices.accept(backup.directory() + " is damaged: 'fr backup --check' names the files");
             }
             return faults == 0;
         } catch (CommandFailure e) {

@@ -53,7 +53,7 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
             List<FileEntry> files = awaitFiles(pending, null, deadline).files();
             if (files.isEmpty() && !request.getPrefix().isEmpty()) {
                 throw ExitCode.NOT_FOUND.because("This node has no file whose path begins with '" + request.getPrefix()
-                        + "', so no backup was made: 'ls' lists the registered files");
+                        + "', so no backup was made: 'fr ls' lists the registered files");
             }
             warnIfAmbiguous(request.getPrefix(), files);
             BackupWriter writer = new BackupWriter(
@@ -138,7 +138,7 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
                         throw ExitCode.NOT_WELL.because(
                                 entry.path()
                                         + " is damaged or lost on this node, and no member has sent it in time, so no backup was"
-                                        + " made: see 'status', then try again, or use another node",
+                                        + " made: see 'fr status', then try again, or use another node",
                                 e);
                     }
                 }
@@ -180,7 +180,7 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
     private void requireOwnHistory() throws CommandFailure, StorageException {
         if (group.surplus().files() > 0) {
             throw ExitCode.NOT_WELL.because(
-                    "This node has files of another history, so its files cannot serve as a backup of the cluster: see 'status'");
+                    "This node has files of another history, so its files cannot serve as a backup of the cluster: see 'fr status'");
         }
     }
 
@@ -194,10 +194,10 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
             List<FileVersion> lost = group.unavailable(1);
             throw ExitCode.TIMED_OUT.because(
                     lost.isEmpty()
-                            ? pending.obstacle() + ", and nothing was written: 'status' shows what is missing."
+                            ? pending.obstacle() + ", and nothing was written: 'fr status' shows what is missing."
                                     + " Try again with a longer --wait, or on another node"
                             : "No member has " + lost.get(0).path()
-                                    + ", and nothing was written: put such files again, or delete them. 'status' names them");
+                                    + ", and nothing was written: put such files again, or delete them. 'fr status' names them");
         }
         return view;
     }

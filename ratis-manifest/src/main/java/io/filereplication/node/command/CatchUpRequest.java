@@ -42,7 +42,7 @@ record CatchUpRequest(ReplicatedGroup group, Conversation conversation) {
             if (deadline.isOver()) {
                 throw ExitCode.TIMED_OUT.because(now.get(PullNumber.MISSING) + " files are still missing"
                         + (scanned ? "" : ", and the scan has not finished")
-                        + ": 'status' shows why. The node continues by itself");
+                        + ": 'fr status' shows why. The node continues by itself");
             }
             if (scanned) {
                 conversation.progress("pulling, files missing", now.get(PullNumber.MISSING), 0, false);

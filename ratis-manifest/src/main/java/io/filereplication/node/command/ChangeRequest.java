@@ -346,7 +346,7 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
             throw ExitCode.REFUSED.because(
                     path + (present == null ? " is not registered" : " has version " + version) + ", not "
                             + (expected.isEmpty() ? "absent" : expected)
-                            + ". Nothing was done: check the file with 'stat' first");
+                            + ". Nothing was done: check the file with 'fr stat' first");
         }
         return Optional.ofNullable(present);
     }

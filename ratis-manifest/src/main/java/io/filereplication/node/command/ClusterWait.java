@@ -28,7 +28,7 @@ final class ClusterWait {
     private static final Duration SILENCE = Duration.ofSeconds(3);
     private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
     private static final String NOT_A_MEMBER =
-            "Waiting for a group to add this node, which is not a member: see 'status'";
+            "Waiting for a group to add this node, which is not a member: see 'fr status'";
 
     private final ReplicatedGroup group;
     private final Conversation conversation;
@@ -110,7 +110,7 @@ final class ClusterWait {
             what = "Waiting for a leader";
         } else if (isBlocked) {
             what =
-                    "Waiting for a path that is blocked on this node (see 'status'), or for other members to copy the files";
+                    "Waiting for a path that is blocked on this node (see 'fr status'), or for other members to copy the files";
         }
         if (silent.isEmpty()) {
             return what;

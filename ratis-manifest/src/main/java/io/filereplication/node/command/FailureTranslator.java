@@ -32,17 +32,17 @@ final class FailureTranslator {
         }
         String message = Advice.message(cause);
         if (cause instanceof FileNotRegisteredException) {
-            return ExitCode.NOT_FOUND.because(message + ": 'ls' lists the registered files", cause);
+            return ExitCode.NOT_FOUND.because(message + ": 'fr ls' lists the registered files", cause);
         }
         if (cause instanceof FileNotLocalException) {
             return ExitCode.NOT_HERE.because(
-                    message + ": wait with --wait, or ask a node that has the file ('stat' shows which)", cause);
+                    message + ": wait with --wait, or ask a node that has the file ('fr stat' shows which)", cause);
         }
         if (cause instanceof ChangeRefusedException refused) {
             return switch (refused.reason()) {
                 case CONFLICT, INVALID -> ExitCode.REFUSED.because(message, cause);
                 case NOT_SENT ->
-                    ExitCode.FAILED.because(message + ". Nothing was done: check 'status', then try again", cause);
+                    ExitCode.FAILED.because(message + ". Nothing was done: check 'fr status', then try again", cause);
                 case CLOSED, REPLACED -> ExitCode.FAILED.because(message + ". Nothing was done", cause);
             };
         }
@@ -58,7 +58,7 @@ final class FailureTranslator {
             return code.because(message, cause);
         }
         if (cause instanceof OutcomeUnknownException) {
-            return ExitCode.UNKNOWN.because(message + ". Check with 'stat' before you try again", cause);
+            return ExitCode.UNKNOWN.because(message + ". Check with 'fr stat' before you try again", cause);
         }
         if (cause instanceof StorageException disk && disk.kind() == StorageException.Kind.NO_ROOM) {
             return ExitCode.FAILED.because(
@@ -78,7 +78,7 @@ final class FailureTranslator {
                     cause.getMessage() + " is in the way: move it away, or name another place", cause);
         }
         if (cause instanceof TimeoutException) {
-            return ExitCode.TIMED_OUT.because("The command timed out: 'status' shows what is missing", cause);
+            return ExitCode.TIMED_OUT.because("The command timed out: 'fr status' shows what is missing", cause);
         }
         return ExitCode.FAILED.because(message, cause);
     }

@@ -52,7 +52,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
             View view = ViewRequest.await(pending, null, conversation.deadline(wait), conversation);
             if (view == null) {
                 throw ExitCode.NOT_HERE.because(
-                        pending.obstacle() + ", so nothing was copied: see 'status', or give a longer --wait");
+                        pending.obstacle() + ", so nothing was copied: see 'fr status', or give a longer --wait");
             }
             List<FileEntry> files = view.files();
             conversation.progress(
@@ -132,7 +132,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
                     buffer.clear().limit((int) Math.min(buffer.capacity(), file.sizeBytes() - position)), position);
             if (read <= 0) {
                 throw new EOFException(
-                        file.path() + " is truncated on this node's disk: run 'verify' to pull it again");
+                        file.path() + " is truncated on this node's disk: run 'fr verify' to pull it again");
             }
             ByteString data = ByteString.copyFrom(buffer.flip());
             conversation.reply(ReplyProto.newBuilder().setData(data).build());

@@ -81,14 +81,14 @@ final class VerifyRequest {
         }
         if (!surplus.areRestorable() && !force) {
             throw ExitCode.REFUSED.because("This would delete " + sentence(surplus)
-                    + ". They do not all fit into the trash, so 'restore' could not bring all of them back."
-                    + " Nothing was done: register the files that you need first, where they are or with 'put',"
+                    + ". They do not all fit into the trash, so 'fr restore' could not bring all of them back."
+                    + " Nothing was done: register the files that you need first, where they are or with 'fr put',"
                     + " or add --force");
         }
         if (surplus.files() > 0) {
             conversation.notice("Deletes " + sentence(surplus)
                     + (surplus.areRestorable()
-                            ? ". 'restore' can bring them back while they are in the trash"
+                            ? ". 'fr restore' can bring them back while they are in the trash"
                             : ". This cannot be undone completely"));
         }
         Void unused = group.acceptManifestAsync().get();

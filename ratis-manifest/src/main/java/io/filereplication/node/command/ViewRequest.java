@@ -35,7 +35,7 @@ record ViewRequest(ReplicatedGroup group) {
             View view = await(pending, Path.of(request.getDirectory()), deadline, conversation);
             if (view == null) {
                 throw ExitCode.TIMED_OUT.because(
-                        pending.obstacle() + ", so no view was made: see 'status', or give a longer --wait");
+                        pending.obstacle() + ", so no view was made: see 'fr status', or give a longer --wait");
             }
             return Conversation.done(ExitCode.OK, Map.of("switch", last)).toBuilder()
                     .putTotals("fingerprint", view.equals(chosen) ? fingerprint : 0)

@@ -72,7 +72,7 @@ public record ProcessSettings(
                 .replace(": set " + NodeKeys.MACHINE, ": use -D or the settings file to set " + NodeKeys.MACHINE)
                 .replace(": set " + NodeKeys.PEERS, ": give --peer, or set " + NodeKeys.PEERS)
                 .replaceFirst(": add (.*) to " + Pattern.quote(NodeKeys.PEERS) + "$", ": add --peer $1")
-                .replace(NodeSettings.NEW_SECRET, "'secret generate'")
+                .replace(NodeSettings.NEW_SECRET, "'fr secret generate'")
                 .replace("set " + NodeKeys.SECRETS + " to another file", "name another file with --secrets");
         return ExitCode.USAGE.because(sentence, failure);
     }

@@ -26,28 +26,28 @@ public final class Advice {
     private static String withCommands(String sentence) {
         return sentence.replace("(node.join, or setJoining with setPeer)", "(--join)")
                 .replace("(setJoining)", "(--join)") // from a member of an earlier release
-                .replace("(changeMembers().add)", "('member add')")
-                .replace("(changeMembers().remove)", "('member remove')")
-                .replace("(changeMembers().force().remove)", "('member remove --force')")
-                .replace("(changeMembers)", "('member add' or 'member remove')")
-                .replace("(runCatchUp)", "('catch-up')")
-                .replace("acceptManifestAsync", "'verify --accept'");
+                .replace("(changeMembers().add)", "('fr member add')")
+                .replace("(changeMembers().remove)", "('fr member remove')")
+                .replace("(changeMembers().force().remove)", "('fr member remove --force')")
+                .replace("(changeMembers)", "('fr member add' or 'fr member remove')")
+                .replace("(runCatchUp)", "('fr catch-up')")
+                .replace("acceptManifestAsync", "'fr verify --accept'");
     }
 
     /** Returns the advice for which the API has no single method. */
     private static String of(Problem problem) {
         String newId = ". To replace the old id automatically, start this node with --join and without an id."
-                + " Otherwise run 'member remove " + problem.facts().getOrDefault("node", "ID") + "' on a member";
+                + " Otherwise run 'fr member remove " + problem.facts().getOrDefault("node", "ID") + "' on a member";
         return switch (problem.code()) {
             case DISK_FULL ->
-                ". Delete files with 'rm', and free their space with 'trash empty'. Old views or backups on this disk may still hold them";
+                ". Delete files with 'fr rm', and free their space with 'fr trash empty'. Old views or backups on this disk may still hold them";
             case FILES_DISPLACED ->
-                ". Run 'restore --list' on this node to see them, and 'restore --replace PATH' to bring one back";
+                ". Run 'fr restore --list' on this node to see them, and 'fr restore --replace PATH' to bring one back";
             case LISTENER_ALONE, ROLE_DIFFERS ->
-                ". To start a listener, use --role listener; to add one, use 'member add --listener'";
+                ". To start a listener, use --role listener; to add one, use 'fr member add --listener'";
             case LOG_LOST -> newId;
-            case LOG_DAMAGED -> newId + ". To recover this node, use 'member recover'";
-            case LOG_ROLLED_BACK, AWAITING_LEADER -> ". If the quorum is lost, use 'member recover'";
+            case LOG_DAMAGED -> newId + ". To recover this node, use 'fr member recover'";
+            case LOG_ROLLED_BACK, AWAITING_LEADER -> ". If the quorum is lost, use 'fr member recover'";
             case RECOVERY_INTERRUPTED -> ". To recover it again, repeat the command with --force";
             case COPIES_MISSING -> ". Allow more time with --wait, or force the change with --force";
             default -> "";

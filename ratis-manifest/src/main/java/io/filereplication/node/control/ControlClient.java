@@ -234,7 +234,7 @@ public final class ControlClient implements AutoCloseable {
         return mayChange
                 ? ExitCode.UNKNOWN.because(
                         "The node closed the connection before it answered, so the change may have been made: check the node's log,"
-                                + " then 'stat' or 'status', or try again",
+                                + " then 'fr stat' or 'fr status', or try again",
                         why)
                 : ExitCode.NO_NODE.because(
                         "The node closed the connection before the command ended. Nothing was changed: check the node's log, then try again",

@@ -84,10 +84,10 @@ record StatusPage(
     /** The page needs no secret, so it names no file. */
     private static String sentence(Problem problem) {
         return switch (problem.code()) {
-            case FILES_DISPLACED -> "The manifest has replaced files of the former history: 'status' names them";
-            case DELETE_BLOCKED -> "Deleted files cannot be removed from this disk: 'status' names one";
-            case WRITES_FAIL -> "Writes fail on this member: 'status' says why";
-            case UNKNOWN -> "A problem without a code, for example from another release: 'status' shows it";
+            case FILES_DISPLACED -> "The manifest has replaced files of the former history: 'fr status' names them";
+            case DELETE_BLOCKED -> "Deleted files cannot be removed from this disk: 'fr status' names one";
+            case WRITES_FAIL -> "Writes fail on this member: 'fr status' says why";
+            case UNKNOWN -> "A problem without a code, for example from another release: 'fr status' shows it";
             default -> Advice.added(problem).sentence();
         };
     }

@@ -254,8 +254,8 @@ class BackupCommandsTest {
 
     @Test
     void theWordsOfOtherProgramsLeadToTheOptions() {
-        fails(fr("backup", "list", backups), ExitCode.USAGE, "'backup DIRECTORY --list'");
-        fails(fr("backup", backups, "check"), ExitCode.USAGE, "'backup DIRECTORY --check'");
+        fails(fr("backup", "list", backups), ExitCode.USAGE, "'fr backup DIRECTORY --list'");
+        fails(fr("backup", backups, "check"), ExitCode.USAGE, "'fr backup DIRECTORY --check'");
         fails(fr("backup", backups, "sales/"), ExitCode.USAGE, "'sales/'", "--prefix");
 
         // Without a node, so that nothing is written to the working directory.

@@ -100,7 +100,8 @@ class StatusOutputTest {
 
         assertThat(group.lines(false))
                 .contains("n2 does not answer: refused [member_silent]")
-                .anyMatch(line -> line.matches("n1: Lost. To replace the old id .*'member remove n1'.* \\[log_lost]"));
+                .anyMatch(
+                        line -> line.matches("n1: Lost. To replace the old id .*'fr member remove n1'.* \\[log_lost]"));
         assertThat(group.lines(true).get(0))
                 .contains(
                         "\"problems\":[\"Lost. To replace the old id ",

@@ -25,7 +25,7 @@ class ClusterWaitTest {
     @Test
     void mentionsABlockedPathUnlessWritesAreImpossible() {
         assertThat(ClusterWait.reason(replying(3), List.of(), true, true))
-                .contains("blocked on this node (see 'status')");
+                .contains("blocked on this node (see 'fr status')");
         assertThat(ClusterWait.reason(replying(3), List.of(), false, true)).isEqualTo("Waiting for a leader");
     }
 

@@ -16,11 +16,11 @@ class AdviceTest {
             value = {
                 "setJoining, --join",
                 "\"node.join, or setJoining with setPeer\", --join",
-                "changeMembers().add, 'member add'",
-                "changeMembers().remove, 'member remove'",
-                "changeMembers, 'member add' or 'member remove'",
-                "runCatchUp, 'catch-up'",
-                "acceptManifestAsync, 'verify --accept'"
+                "changeMembers().add, 'fr member add'",
+                "changeMembers().remove, 'fr member remove'",
+                "changeMembers, 'fr member add' or 'fr member remove'",
+                "runCatchUp, 'fr catch-up'",
+                "acceptManifestAsync, 'fr verify --accept'"
             })
     void anOperatorIsToldTheCommandInsteadOfTheMethod(String method, String command) {
         Problem problem = Code.NOT_A_MEMBER.problem("Do this (" + method + ")");
