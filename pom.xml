@@ -91,8 +91,8 @@
     <!-- Surefire would walk the stack for each line of output, to find its test. A process runs one test at a time. -->
     <surefire.stackTraceMaxFrames>0</surefire.stackTraceMaxFrames>
 
-    <!-- The profile "slow" runs the tests with these tags, and the static checks. -->
-    <excludedGroups>slow,root</excludedGroups>
+    <!-- The profiles "slow" and "all" run the tests with these tags. -->
+    <excludedGroups>slow,root,long</excludedGroups>
     <skipChecks>true</skipChecks>
 
     <!-- Failsafe 3.6 ignores -DskipTests, so skipITs follows skipTests. -->
@@ -693,15 +693,23 @@
 
   <profiles>
     <profile>
-      <!-- mvn -B -ntp -Pslow verify: runs the static checks, and exactly the tests that "mvn verify" leaves out. -->
+      <!-- mvn -B -ntp -Pslow verify: runs the static checks, and the tests of the first tier that "mvn verify" leaves out. -->
       <id>slow</id>
       <modules>
         <module>.mvn/static-checks.xml</module>
       </modules>
       <properties>
         <groups>slow,root</groups>
-        <excludedGroups />
+        <excludedGroups>long</excludedGroups>
         <skipChecks>${skipTests}</skipChecks>
+      </properties>
+    </profile>
+    <profile>
+      <!-- mvn -B -ntp -Pslow,all verify: adds the second tier, and so runs exactly the tests that "mvn verify" leaves out. -->
+      <id>all</id>
+      <properties>
+        <groups>slow,root,long</groups>
+        <excludedGroups />
       </properties>
     </profile>
     <profile>

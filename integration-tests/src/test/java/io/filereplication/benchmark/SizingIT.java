@@ -26,7 +26,7 @@ import org.junit.jupiter.api.io.TempDir;
  *   <li>network: {@code ForwardingTest}, {@code FailingRelaysTest} and {@code SitesTest}
  * </ul>
  */
-@Tag("slow")
+@Tag("long")
 class SizingIT {
     private static final Path MANUAL = Path.of("..", "docs", "operations.md");
     /** The journal's share of the heap for each file, which a manifest alone lacks. */

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Three real nodes fetch a large content once, whatever paths it gets. */
-@Tag("slow")
+@Tag("long")
 class ContentIT {
     private static final byte[] LARGE = new byte[(1 << 20) + 17];
 

@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A member that dies ends each wait of a test with its own error, instead of a timeout. */
-@Tag("slow")
+@Tag("long")
 class DeathIT {
     @TempDir
     Path home;

@@ -43,7 +43,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A node inside an application whose callbacks block, call the API, throw errors, or close the node. */
 @Timeout(120)
-@Tag("slow")
+@Tag("long")
 class EmbeddingIT {
     /** More than the number of threads in any pool of a node. */
     private static final int MANY = 16;

@@ -37,7 +37,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Clusters whose addresses are all {@code [::1]}. */
-@Tag("slow")
+@Tag("long")
 class Ipv6IT {
     @TempDir
     Path directory;

@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The application log has one line for each change of state and none for single files. Each line names its node. */
-@Tag("slow")
+@Tag("long")
 class LogsIT {
     /** A line of slf4j's simple logger. The logger looks up {@link System#err} for each line. */
     private static final Pattern LINE =

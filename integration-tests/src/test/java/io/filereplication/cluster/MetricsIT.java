@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** JMX shows the metrics of a real cluster, and none of a stopped node. */
-@Tag("slow")
+@Tag("long")
 class MetricsIT {
     private static final MBeanServer BEANS = ManagementFactory.getPlatformMBeanServer();
     private static final int SIZE = (3 << 20) + 17;

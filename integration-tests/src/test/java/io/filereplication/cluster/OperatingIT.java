@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Operations on a running node: pause, bandwidth limits, drain, snapshots. */
-@Tag("slow")
+@Tag("long")
 class OperatingIT {
     private static final int MIB = 1 << 20;
     private static final FilePath FILE = FilePath.of("file");

@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** An application's own filter, resolver and listener. */
-@Tag("slow")
+@Tag("long")
 class OwnPartsIT {
     @TempDir
     Path directory;

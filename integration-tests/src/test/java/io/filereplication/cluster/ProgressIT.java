@@ -35,7 +35,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Writes resume although a member or a connection that has stopped advancing still replies to heartbeats. */
-@Tag("slow")
+@Tag("long")
 class ProgressIT {
     @TempDir
     Path directory;

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Ratis's read-only stream has no flow control. Only the size of the requests limits the receiver's memory. */
-@Tag("slow")
+@Tag("long")
 class ReceiverMemoryIT {
     private static final int MIB = 1 << 20;
 

@@ -22,7 +22,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** TLS from the secret, on real nodes in one JVM. {@link SecretsIT} rotates the secret. */
-@Tag("slow")
+@Tag("long")
 class SecretTlsIT {
     @TempDir
     Path directory;

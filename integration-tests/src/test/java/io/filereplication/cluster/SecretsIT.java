@@ -35,7 +35,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Secrets rotate without authentication failures, and never appear in a log. */
-@Tag("slow")
+@Tag("long")
 class SecretsIT {
     private static final int FILES_PER_ROTATION = 100;
     private static final int AT_ONCE = 10;

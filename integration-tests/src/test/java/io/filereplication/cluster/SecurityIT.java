@@ -73,6 +73,7 @@ class SecurityIT {
      * SECURITY.md.
      */
     @Test
+    @Tag("long")
     void whoHasNotTheRightCertificateIsRefusedAtRaftsPortAndGetsNoFile() throws Exception {
         TestCertificates certificates = new TestCertificates("n1", "n2", STRANGER);
         cluster.customize(1, node -> node.setParameters(certificates.mutualTls("n1")));

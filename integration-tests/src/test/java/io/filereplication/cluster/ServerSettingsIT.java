@@ -61,7 +61,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * that are rejected.
  */
 @Timeout(300)
-@Tag("slow")
+@Tag("long")
 class ServerSettingsIT {
     @TempDir
     Path directory;

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Three real nodes, of which the second is at another site. */
-@Tag("slow")
+@Tag("long")
 class SitesIT {
     private static final int FILE_BYTES = 1_100_000;
 

@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** An application's server leaves the manifest's snapshots to Ratis's transfer, unlike a stand-alone node. */
-@Tag("slow")
+@Tag("long")
 class SlowSnapshotIT {
     @TempDir
     Path directory;

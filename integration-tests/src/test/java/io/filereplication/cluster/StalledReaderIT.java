@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A peer with the right secret requests more bytes than the network buffers hold, and reads nothing. */
-@Tag("slow")
+@Tag("long")
 class StalledReaderIT {
     private static final int MIB = 1 << 20;
     private static final Duration TIMEOUT = Duration.ofSeconds(10);

@@ -22,7 +22,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-@Tag("slow")
+@Tag("long")
 class StartPeriodIT {
     /** With so many groups, the start period could last longer than this test waits. */
     private static final int LOCAL_GROUPS = 50;

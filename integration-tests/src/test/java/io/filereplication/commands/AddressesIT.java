@@ -20,7 +20,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Listen addresses, and nodes that restart at another address, like pods. On Linux, all of 127.0.0.0/8 is the local
  * machine.
  */
-@Tag("slow")
+@Tag("long")
 class AddressesIT {
     @TempDir
     Path home;

@@ -14,7 +14,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Nodes lose their Raft log but keep their files. The new log uses the log indexes of old files again. */
-@Tag("slow")
+@Tag("long")
 class LogStartsAgainIT {
     @TempDir
     Path home;

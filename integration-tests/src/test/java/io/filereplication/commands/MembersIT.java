@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests {@code member add} and {@code member remove} on an idle group that consists of n1. */
-@Tag("slow")
+@Tag("long")
 class MembersIT {
     @TempDir
     static Path home;

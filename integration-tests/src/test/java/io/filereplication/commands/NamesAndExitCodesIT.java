@@ -23,7 +23,7 @@ import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** File names stay as typed, and exit codes are reliable for scripts. */
-@Tag("slow")
+@Tag("long")
 class NamesAndExitCodesIT {
     private static final String N1 = "n1";
     /** The only running node of a group whose other members never start. */

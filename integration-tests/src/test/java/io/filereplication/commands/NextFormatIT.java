@@ -19,7 +19,7 @@ import org.junit.jupiter.api.io.TempDir;
  *
  * <p>The old build is the present one, or the jar that the system property {@code old.jar} names.
  */
-@Tag("slow")
+@Tag("long")
 class NextFormatIT {
     private static final List<String> NODES = List.of("n1", "n2", "n3");
 

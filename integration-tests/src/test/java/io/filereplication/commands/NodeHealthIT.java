@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A node that cannot work reports its problem. If only a restart helps, its process ends. */
-@Tag("slow")
+@Tag("long")
 class NodeHealthIT {
     private static final Path PRLIMIT = Path.of("/usr/bin/prlimit");
     private static final Duration TIMEOUT = Duration.ofMinutes(2);

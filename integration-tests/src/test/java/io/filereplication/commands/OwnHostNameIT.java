@@ -18,7 +18,7 @@ import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Machines that map their own name to 127.0.1.1, as Debian and Ubuntu do. Each machine is a network namespace. */
-@Tag("slow")
+@Tag("long")
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs network namespaces")
 class OwnHostNameIT {
     @TempDir

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Short runs of the demo and of the losses campaign. The stage "demo" of CI runs the demo under normal conditions. */
-@Tag("slow")
+@Tag("long")
 class DemoIT {
     private static final Path GCC = Path.of("/usr/bin/gcc");
     private static final String TEMPORARY_ON_A_MAC =

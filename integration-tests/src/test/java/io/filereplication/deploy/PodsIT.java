@@ -31,7 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Kubernetes does to them. On Linux, all of 127.0.0.0/8 is the local machine, so each pod has its own address.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs 127.0.1.1")
-@Tag("slow")
+@Tag("long")
 class PodsIT {
     private static final List<String> PODS = List.of("files-0", "files-1", "files-2");
 

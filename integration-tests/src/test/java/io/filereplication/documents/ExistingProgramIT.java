@@ -115,7 +115,7 @@ class ExistingProgramIT {
     }
 
     @Test
-    @Tag("slow")
+    @Tag("long")
     void getsFilesByARollingRestartAndKeepsThemThroughRestartsAndNewMembers() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -203,7 +203,7 @@ class ExistingProgramIT {
     }
 
     @Test
-    @Tag("slow")
+    @Tag("long")
     void writesReadsAndReplacesAMemberWithTlsAsTheManualSays() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -242,7 +242,7 @@ class ExistingProgramIT {
     }
 
     @Test
-    @Tag("slow")
+    @Tag("long")
     void membersThatStopBeforeTheFirstElectionStillGetFilesAndSoDoesAListener() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -273,7 +273,7 @@ class ExistingProgramIT {
 
     /** Otherwise two new members would begin a second history without the files. */
     @Test
-    @Tag("slow")
+    @Tag("long")
     void newMembersWaitForTheOnlyMemberThatHasTheFiles() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -356,7 +356,7 @@ class ExistingProgramIT {
     }
 
     @Test
-    @Tag("slow")
+    @Tag("long")
     void aNewGroupThatWasTakenOverRejectsTheFirstEntryWithTheTwoWays() throws Exception {
         ExistingProgram n1 = member("n1");
         assertThatIllegalArgumentException()
@@ -369,7 +369,7 @@ class ExistingProgramIT {
     }
 
     @Test
-    @Tag("slow")
+    @Tag("long")
     void aNewMemberThatWasTakenOverNeitherSkipsNorAddsAnEntry() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -394,7 +394,7 @@ class ExistingProgramIT {
     }
 
     @Test
-    @Tag("slow")
+    @Tag("long")
     void aMemberThatHasSeenTheFileGroupNeverBeginsAnother() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -414,7 +414,7 @@ class ExistingProgramIT {
 
     /** The file group may have a disk of its own, so the program's group can have a leader all the time. */
     @Test
-    @Tag("slow")
+    @Tag("long")
     void aMemberThatLostItsLogAndOneThatNeverGotItDoNotElectEachOther() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -447,7 +447,7 @@ class ExistingProgramIT {
 
     /** Releases have always started with the directory of a group that the program has removed. */
     @Test
-    @Tag("slow")
+    @Tag("long")
     void aStoredGroupForWhichTheRegistryHasNothingStaysAsItIs() throws Exception {
         ExistingProgram n1 = member("n1");
         for (int start = 0; start < 2; start++) {

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the first program of docs/node.md as a named module, with the options of docs/advanced-embedding.md. */
-@Tag("slow")
+@Tag("long")
 class NamedModuleIT {
     @TempDir
     Path directory;

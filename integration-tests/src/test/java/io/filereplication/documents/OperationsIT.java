@@ -26,7 +26,7 @@ import org.junit.jupiter.api.io.TempDir;
  * the result. The nodes run the command-line jar, with settings from files and mutual TLS.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc and GNU tools")
-@Tag("slow")
+@Tag("long")
 class OperationsIT {
     private static final Path DOCUMENT = Documents.root().resolve("docs/runbook.md");
     private static final String FULL_DISK = "The disk is full";

@@ -39,7 +39,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the commands, the query and the reader of docs/reading.md. */
-@Tag("slow")
+@Tag("long")
 class ReadingIT {
     private static final String VIEWS = "/data/views";
     private static final int COMPACTIONS = 30;

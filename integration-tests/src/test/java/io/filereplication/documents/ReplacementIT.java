@@ -24,7 +24,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Runs the recipe "Replace a whole set of files" of docs/files.md with concurrent writers. */
-@Tag("slow")
+@Tag("long")
 class ReplacementIT {
     @TempDir
     Path directory;

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Checks the complete log of a {@link RollingRestart}, with the log levels of the manual. */
-@Tag("slow")
+@Tag("long")
 class RestartLogIT {
     private static final Pattern LOGGER = Pattern.compile("<logger name=\"(.+?)\" level=\"(\\w+)\"/>");
     private static final Pattern LINE = Pattern.compile("(?m)^\\S+ (INFO|WARN|ERROR) (\\S+) - (.*)");

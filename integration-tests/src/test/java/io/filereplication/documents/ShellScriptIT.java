@@ -9,7 +9,7 @@ import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
-@Tag("slow")
+@Tag("long")
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc")
 class ShellScriptIT {
     @Test

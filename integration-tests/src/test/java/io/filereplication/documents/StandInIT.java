@@ -35,7 +35,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the runbook's program for a retired server that has the only copy of a group's files. */
-@Tag("slow")
+@Tag("long")
 class StandInIT {
     private static final Duration TIMEOUT = Duration.ofMinutes(3);
     private static final String LOOPBACK = "127.0.0.1";

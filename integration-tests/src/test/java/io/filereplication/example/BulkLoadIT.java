@@ -31,7 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
  * ahead.
  */
 @Timeout(300)
-@Tag("slow")
+@Tag("long")
 class BulkLoadIT {
     @TempDir
     Path directory;

@@ -38,7 +38,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** The example application: file groups are added to and removed from running servers. */
 @Timeout(value = 120, unit = TimeUnit.SECONDS)
-@Tag("slow")
+@Tag("long")
 class CountingServerIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final byte[] SECRET = "the secret that the counting servers share".getBytes(StandardCharsets.UTF_8);

@@ -36,7 +36,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The library does not change the leader of an application's own group, even if that group contains the manifest. */
-@Tag("slow")
+@Tag("long")
 class HostLeadershipIT {
     /** The application's group that contains a manifest. The cluster's own group has a file group beside it. */
     private static final RaftGroupId INSIDE = RaftGroupId.randomId();

@@ -49,7 +49,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A running program that counts rows is upgraded to {@link FilesInsideStateMachine}, one member after another. */
 @Timeout(300)
-@Tag("slow")
+@Tag("long")
 class MigrationIT {
     @TempDir
     Path directory;

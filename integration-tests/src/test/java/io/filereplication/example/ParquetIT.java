@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Apache Parquet's writer writes into a change, and DuckDB reads the result on another member. */
-@Tag("slow")
+@Tag("long")
 class ParquetIT {
     private static final MessageType SALES =
             MessageTypeParser.parseMessageType("message sales { required int64 amount; }");

@@ -43,7 +43,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A leader that stops hands over, unless its group is the application's own. */
-@Tag("slow")
+@Tag("long")
 class PlannedStopIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final String START_ELECTION = "RaftServerImpl.startLeaderElection";

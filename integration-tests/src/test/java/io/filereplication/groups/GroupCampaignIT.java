@@ -19,7 +19,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Runs seeds of the campaign. docs/internals/campaigns.md has the command for the long form. */
-@Tag("slow")
+@Tag("long")
 @EnabledOnOs(OS.LINUX)
 class GroupCampaignIT {
     private static final Logger LOG = LoggerFactory.getLogger(GroupCampaignIT.class);

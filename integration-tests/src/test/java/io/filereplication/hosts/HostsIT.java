@@ -49,7 +49,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * The builder works with the settings and habits of real programs. {@code -Dhosts=all} runs every {@link Profile} with
  * and without {@code shipSnapshots()}, and {@code -Dhosts=ALLUXIO,IOTDB} runs only these.
  */
-@Tag("slow")
+@Tag("long")
 class HostsIT {
     private static final Duration TIMEOUT = Duration.ofMinutes(3);
     private static final String NETTY = ".*_NETTY";

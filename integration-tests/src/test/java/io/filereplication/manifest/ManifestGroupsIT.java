@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Timeout;
 
 /** Old and new builds in one cluster, and several groups in one server. */
 @Timeout(value = 120, unit = TimeUnit.SECONDS)
-@Tag("slow")
+@Tag("long")
 class ManifestGroupsIT extends ManifestClusterFixture {
 
     /** The newest log format that the next started nodes understand. */

@@ -29,7 +29,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Runs the steps of seeds against the model, and shrinks a sequence that fails. docs/internals/campaigns.md has the
  * command for the long form.
  */
-@Tag("slow")
+@Tag("long")
 class ModelIT {
     private static final String MINUTES = "model.minutes";
     private static final int STEPS_OF_EACH_BUILD = 80;

@@ -23,7 +23,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The two forms of the campaign. docs/internals/campaigns.md has the command for the long one. */
-@Tag("slow")
+@Tag("long")
 class OperatorCampaignIT {
     private static final String MINUTES = "campaign.minutes";
     private static final int ROUNDS = 4;

@@ -23,7 +23,7 @@ import org.junit.jupiter.api.io.TempDir;
  * both ways share.
  */
 @Timeout(value = 240, unit = TimeUnit.SECONDS)
-@Tag("slow")
+@Tag("long")
 class OnDemandIT {
     @TempDir
     Path directory;

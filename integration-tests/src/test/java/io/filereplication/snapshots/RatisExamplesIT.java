@@ -39,7 +39,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 /** Ratis's own examples, which have no {@code pause()} and cannot install a snapshot on Ratis alone. */
 @Timeout(value = 300, unit = TimeUnit.SECONDS)
-@Tag("slow")
+@Tag("long")
 class RatisExamplesIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 

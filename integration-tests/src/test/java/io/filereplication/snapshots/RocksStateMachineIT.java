@@ -21,7 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** The example's store on stock Ratis servers, without the plugin. */
 @Timeout(value = 180, unit = TimeUnit.SECONDS)
 @EnabledOnOs(value = OS.LINUX, architectures = "amd64", disabledReason = "needs the library in RocksDB's jar")
-@Tag("slow")
+@Tag("long")
 class RocksStateMachineIT {
     @TempDir
     Path directory;

@@ -20,7 +20,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * each round, all members have every acknowledged write and no other one. docs/internals/campaigns.md has the command
  * for many rounds.
  */
-@Tag("slow")
+@Tag("long")
 class SnapshotCampaignIT {
     /** This property also selects the long form of the tests. */
     static final String ROUNDS_PROPERTY = "snapshots.rounds";

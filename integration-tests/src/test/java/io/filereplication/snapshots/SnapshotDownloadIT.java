@@ -26,7 +26,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /** Slow downloads of snapshots, during which the log is purged, the leader changes, or the sources restart. */
 @Timeout(value = 240, unit = TimeUnit.SECONDS)
-@Tag("slow")
+@Tag("long")
 class SnapshotDownloadIT {
     @TempDir
     Path directory;

@@ -16,7 +16,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** A member in a process of its own is killed at each step of an installation. */
 @Timeout(value = 240, unit = TimeUnit.SECONDS)
-@Tag("slow")
+@Tag("long")
 class SnapshotKillsIT {
     @TempDir
     Path directory;

@@ -24,7 +24,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Logs beside a snapshot with which Ratis or a library on top of it was seen to get stuck or to lose writes. */
 @Timeout(value = 240, unit = TimeUnit.SECONDS)
-@Tag("slow")
+@Tag("long")
 class SnapshotLogIT {
     @TempDir
     Path directory;

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Enables and disables snapshot shipping as docs/snapshots.md says, in a running cluster that has its own RPC type. */
 @Timeout(value = 480, unit = TimeUnit.SECONDS)
-@Tag("slow")
+@Tag("long")
 class SnapshotMigrationIT {
     /** An application's own RPC type. */
     public static final class OwnGrpc implements RpcType {

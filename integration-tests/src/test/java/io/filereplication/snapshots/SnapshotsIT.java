@@ -63,6 +63,7 @@ class SnapshotsIT {
     }
 
     @Test
+    @Tag("long")
     void aNewMemberNeedsNoSnapshotIfTheLogIsWhole() throws Exception {
         try (SnapshotCluster cluster =
                 new SnapshotCluster(directory).startWith(3, member -> member.controls.skipsSnapshots = true)) {
@@ -77,6 +78,7 @@ class SnapshotsIT {
 
     @ParameterizedTest
     @EnumSource(names = {"ROCKS", "SQLITE"})
+    @Tag("long")
     void readersSeeTheOldStateUntilTheNewOneIsComplete(Store store) throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory, store).startWith(3)) {
             cluster.writer().write(20);
@@ -95,6 +97,7 @@ class SnapshotsIT {
     }
 
     @Test
+    @Tag("long")
     void aListenerInstallsASnapshot() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory).startWith(3)) {
             List<SnapshotMember> voters = cluster.members();
@@ -121,6 +124,7 @@ class SnapshotsIT {
     /** A rolling upgrade: nobody gets a snapshot from members with the other setting, and nobody is damaged. */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
+    @Tag("long")
     void membersWithDifferentSettingsHeal(boolean othersShip) throws Exception {
         try (SnapshotCluster cluster =
                 new SnapshotCluster(directory).startWith(3, member -> member.ships = othersShip)) {
@@ -143,6 +147,7 @@ class SnapshotsIT {
     }
 
     @Test
+    @Tag("long")
     void severalGroupsInstallAtTheSameTime() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory).startWith(3)) {
             List<RaftGroupId> groups = List.of(cluster.id(), cluster.addGroup(), cluster.addGroup());
@@ -168,6 +173,7 @@ class SnapshotsIT {
     }
 
     @Test
+    @Tag("long")
     void shipsOverMutualTls() throws Exception {
         TestCertificates certificates = new TestCertificates("n1", "n2", "n3");
         try (SnapshotCluster cluster = new SnapshotCluster(directory)

@@ -14,13 +14,11 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.DisabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.MethodSource;
 
 /**
  * Short rolling upgrades from the releases in {@code released.commit} and {@code newest.commit}, which this test builds
@@ -40,18 +38,30 @@ class RollingUpgradeIT {
     private final List<String> deleted = new ArrayList<>();
     private Commands commands;
 
-    static Stream<String> releases() {
-        return Stream.of("released.commit", "newest.commit")
-                .map(key ->
-                        Objects.requireNonNull(System.getProperty(key), key + " is not set. Run this test with Maven"))
-                .distinct();
+    @Test
+    void theNodesOfTheNewestReleaseAreUpgradedInTurnAndGoBack() throws Exception {
+        upgradeAndRollBack(build("newest.commit"));
+    }
+
+    @Test
+    @Tag("long")
+    void theNodesOfAnOldReleaseAreUpgradedInTurnAndGoBack() throws Exception {
+        upgradeAndRollBack(build("released.commit"));
+    }
+
+    @Test
+    void groupsMoveAndAreDeletedBetweenServersOfTheNewestReleaseAndOfThisBuild() throws Exception {
+        moveAndDeleteGroups(build("newest.commit"));
+    }
+
+    @Test
+    @Tag("long")
+    void groupsMoveAndAreDeletedBetweenServersOfAnOldReleaseAndOfThisBuild() throws Exception {
+        moveAndDeleteGroups(build("released.commit"));
     }
 
     /** The cluster has a past: the settings list n1, but that machine has lost its disk, and has a generated id. */
-    @ParameterizedTest
-    @MethodSource("releases")
-    void theNodesOfAReleaseAreUpgradedInTurnAndGoBack(String commit) throws Exception {
-        Path released = build(commit);
+    private void upgradeAndRollBack(Path released) throws Exception {
         try (Commands running = new Commands(home)) {
             commands = running;
             Path present = commands.use(released);
@@ -81,10 +91,7 @@ class RollingUpgradeIT {
     }
 
     /** In the end, each build also starts from the directories of the other one. */
-    @ParameterizedTest
-    @MethodSource("releases")
-    void groupsMoveAndAreDeletedBetweenServersOfAReleaseAndOfThisBuild(String commit) throws Exception {
-        Path released = build(commit);
+    private void moveAndDeleteGroups(Path released) throws Exception {
         Path present = Commands.archivedJar();
         try (Commands running = new Commands(home)) {
             GroupHosts hosts = new GroupHosts(running);
@@ -158,7 +165,9 @@ class RollingUpgradeIT {
         hosts.deleteFiles("shared", "n2", "n1");
     }
 
-    private Path build(String commit) throws Exception {
+    private Path build(String property) throws Exception {
+        String commit = Objects.requireNonNull(
+                System.getProperty(property), property + " is not set. Run this test with Maven");
         assumeTrue(succeeds("command -v git && command -v mvn"), "git or mvn is not on the PATH");
         assumeTrue(succeeds("git -C .. cat-file -e " + commit + ":pom.xml"), "the clone lacks the commit " + commit);
         Path jar = Path.of("target", "released-" + commit + ".jar");

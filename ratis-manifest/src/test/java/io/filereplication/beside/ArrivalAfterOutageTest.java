@@ -275,7 +275,7 @@ class ArrivalAfterOutageTest {
     }
 
     @Test
-    @Tag("slow")
+    @Tag("long")
     void theGroupRecoversInManySeeds() {
         long first = Long.getLong("beside.first", 1);
         for (long seed = first; seed < first + Integer.getInteger("beside.seeds", 500); seed++) {

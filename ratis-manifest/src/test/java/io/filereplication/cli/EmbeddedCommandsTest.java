@@ -33,7 +33,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** The runbook's commands on the servers and nodes of an application. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
-@Tag("slow")
+@Tag("long")
 class EmbeddedCommandsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
 

@@ -48,7 +48,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** The manual's advice keeps the application's own group running, and the status says if Ratis has closed it. */
 @Timeout(300)
-@Tag("slow")
+@Tag("long")
 class ApplicationGroupHealthTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
     private static final String CLOSED = "application_group_closed";

@@ -42,7 +42,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The application blocks or interrupts its threads, and the node keeps working for the others. */
-@Tag("slow")
+@Tag("long")
 class ApplicationThreadsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
     private static final FilePath FILE = FilePath.of("bucket/file");

@@ -58,7 +58,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** A member behind a purged log gets the files, whatever the application has set for its own snapshots. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
-@Tag("slow")
+@Tag("long")
 class CatchUpSettingsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
     private static final ClusterSecrets SECRETS = ClusterSecrets.of("test", new byte[32]);

@@ -52,7 +52,7 @@ import org.junit.jupiter.api.io.TempDir;
  * {@code ratis sh peer add}.
  */
 @Timeout(300)
-@Tag("slow")
+@Tag("long")
 class FollowingClusterTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
 

@@ -47,7 +47,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** The files outlive the removal of their group, and of the application's group. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
-@Tag("slow")
+@Tag("long")
 class GroupRemovalTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 

@@ -173,6 +173,7 @@ class HostEndsTest {
 
     /** Takes the 30 s for which the close waits. */
     @Test
+    @Tag("long")
     void closeEndsWhileTheStartHangsAndTheStartThenClosesTheServer() throws Exception {
         Gate gate = new Gate();
         FileReplicationServer server = server(member, initializing(gate::pass));
@@ -186,6 +187,7 @@ class HostEndsTest {
     }
 
     @Test
+    @Tag("long")
     void thePluginClosesWhileTheStartOfItsServerHangs() throws Exception {
         Gate gate = new Gate();
         try (OwnServer own = OwnServer.build(member, initializing(gate::pass))) {

@@ -52,7 +52,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Counts the threads and the connections of the plugin in a server with many groups. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
-@Tag("slow")
+@Tag("long")
 class IdleGroupsTest {
     private static final int GROUPS = 12;
     /** Timers, the check of the secrets, and a few workers for the periodic checks of all groups. */

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** An application logs everything at INFO. Its servers run in their own process, so that no other test adds lines. */
-@Tag("slow")
+@Tag("long")
 class IdleLogTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(3);
     /** The voters probe each other every two seconds. {@code -Didle.seconds} finds rarer lines. */

@@ -31,7 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Both nodes restart during a change between one and two voters, so the next election needs the second one's vote. */
 @Timeout(300)
-@Tag("slow")
+@Tag("long")
 class InterruptedChangeTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final String BEFORE_APPEND = "RaftServerImpl.appendEntries";

@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Listeners on real servers, in the group of the voter n1. */
-@Tag("slow")
+@Tag("long")
 class ListenerNodeTest {
     private static final Duration LIMIT = Duration.ofSeconds(90);
     private static final byte[] SECRET = "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8);

@@ -35,7 +35,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** The log is purged by its size, and always reaches back to the older snapshot. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
-@Tag("slow")
+@Tag("long")
 class LongLogTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     /** Their deletes make a log entry of about 3 MB. */

@@ -23,7 +23,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The Raft configuration keeps the old addresses of a member that has moved. Only the settings have the new ones. */
-@Tag("slow")
+@Tag("long")
 class MovedMemberTest {
     private final RaftGroupId group = RaftGroupId.randomId();
 

@@ -39,7 +39,7 @@ import org.junit.jupiter.api.io.TempDir;
  * server.
  */
 @Timeout(value = 3, unit = TimeUnit.MINUTES)
-@Tag("slow")
+@Tag("long")
 class NodeBesideServerTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 

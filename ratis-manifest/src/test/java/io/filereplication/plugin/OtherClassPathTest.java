@@ -32,7 +32,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Runs one node in a program that has no Micrometer, and a Ratis in which some private methods and a private field have
  * other names.
  */
-@Tag("slow")
+@Tag("long")
 class OtherClassPathTest {
     private static final String GROUP = "b5a1e6e0-0000-4000-8000-000000000001";
     private static final ClassLoader OTHER = new OtherClassPath("io.micrometer.");

@@ -46,7 +46,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** The plugin in a server that an application builds and sets up itself, with its mistakes. */
 @Timeout(value = 2, unit = TimeUnit.MINUTES)
-@Tag("slow")
+@Tag("long")
 class OwnServerTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 

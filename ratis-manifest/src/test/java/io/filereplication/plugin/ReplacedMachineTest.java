@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Three machines with one list, after disks or entire machines were replaced. */
-@Tag("slow")
+@Tag("long")
 class ReplacedMachineTest {
     private static final Duration BOUND = Duration.ofMinutes(2);
     private static final FilePath SINGLE = FilePath.of("single");

@@ -24,7 +24,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The calls of a node that was removed, and starts again with its old log. */
-@Tag("slow")
+@Tag("long")
 class ReturningNodeTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
     private static final FilePath MISSED = FilePath.of("missed");

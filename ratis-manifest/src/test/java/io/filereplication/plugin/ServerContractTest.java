@@ -49,7 +49,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 /** A program that gets its {@link RaftServer} from our builder sees what it would see with Ratis's builder. */
 @Timeout(value = 3, unit = TimeUnit.MINUTES)
-@Tag("slow")
+@Tag("long")
 class ServerContractTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 

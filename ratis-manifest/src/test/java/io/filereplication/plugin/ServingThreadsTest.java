@@ -66,7 +66,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Checks which threads of a real Ratis server do the work while a peer fetches a file. */
-@Tag("slow")
+@Tag("long")
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
 class ServingThreadsTest {
     private static final NodeId CLIENT = NodeId.of("n1");

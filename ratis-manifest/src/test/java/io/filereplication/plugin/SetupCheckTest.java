@@ -71,7 +71,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * One server of a group of two, set up as docs/snapshots.md says, except for one mistake. The other member never runs.
  */
 @Timeout(value = 2, unit = TimeUnit.MINUTES)
-@Tag("slow")
+@Tag("long")
 class SetupCheckTest {
     private static final RaftGroupId GROUP = RaftGroupId.randomId();
 

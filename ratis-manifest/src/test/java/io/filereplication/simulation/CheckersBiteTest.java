@@ -19,7 +19,7 @@ import org.junit.jupiter.params.provider.FieldSource;
  * The checkers find what they are there for: with one part replaced by one that has a deliberate bug, some seed out of
  * 400 violates what it should.
  */
-@Tag("slow")
+@Tag("long")
 final class CheckersBiteTest {
     private static final int SEEDS = 400;
     private static final int KERNELS = 2;

@@ -14,7 +14,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * Members behind links relay a large file. All times are virtual. docs/internals/campaigns.md has the command for more
  * seeds.
  */
-@Tag("slow")
+@Tag("long")
 final class FailingRelaysTest {
     @BeforeAll
     static void hearErrors() {

@@ -43,7 +43,7 @@ final class SimulationTest {
     }
 
     @Test
-    @Tag("slow")
+    @Tag("long")
     void movesAndCopiesLoseNoFileAndShareNoInode() {
         SeedRange.Result result = new SeedRange(FIRST_WITH_MOVES, SEEDS_WITH_MOVES, () -> Variant.MOVES).run(KERNELS);
 
@@ -60,7 +60,7 @@ final class SimulationTest {
     }
 
     @Test
-    @Tag("slow")
+    @Tag("long")
     void aStuckMemberSaysSoAndTheOthersMakeProgress() {
         SeedRange.Result result = new SeedRange(1, SEEDS_WITH_STALLS, () -> Variant.STALLS).run(KERNELS);
 
@@ -68,7 +68,7 @@ final class SimulationTest {
     }
 
     @Test
-    @Tag("slow")
+    @Tag("long")
     void viewsShowOnlyWholeChangesWhileFilesAreRegisteredInPlace() {
         SeedRange.Result result = new SeedRange(1, SEEDS_WITH_PLACEMENTS, () -> Placements.VARIANT).run(KERNELS);
 
@@ -84,7 +84,7 @@ final class SimulationTest {
     }
 
     @Test
-    @Tag("slow")
+    @Tag("long")
     void theSameSeedGivesTheSameTrace() {
         runTwice(1, Placements.VARIANT);
         runTwice(1, VoterRemovals.VARIANT);

@@ -126,7 +126,7 @@ final class SlowLinksTest {
 
     @ParameterizedTest
     @CsvSource({"3, 1000", "3, 256", "5, 256"})
-    @Tag("slow")
+    @Tag("long")
     void membersRelayALargeFile(int voters, int kbit) {
         Group group = new Group(voters, voters, kbit, 100);
         group.run(() -> group.put(1, 1, 2_500));
@@ -136,7 +136,7 @@ final class SlowLinksTest {
     }
 
     /** Some of the files wait for a worker, or for the others on their connection, longer than the progress timeout. */
-    @Tag("slow")
+    @Tag("long")
     @ParameterizedTest
     @CsvSource({"6, 900", "6, 1100", "20, 100"})
     void putsWaitForEachOther(int files, int kib) {
@@ -148,7 +148,7 @@ final class SlowLinksTest {
 
     /** The responses to a node's hold requests wait behind the files that it fetches. */
     @Test
-    @Tag("slow")
+    @Tag("long")
     void allMembersWriteAtOnce() {
         Group group = new Group(3, 3, 256, 100);
         group.run(() -> group.put(3, 1, 1_000));
@@ -157,7 +157,7 @@ final class SlowLinksTest {
     }
 
     /** The largest file comes from both members at once. */
-    @Tag("slow")
+    @Tag("long")
     @ParameterizedTest
     @CsvSource({"3, 900", "1, 9000"})
     void aNewMemberCatchesUp(int files, int kib) {

@@ -20,7 +20,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 /**
  * Puts of up to 1 MiB behind links. All times are virtual. docs/internals/campaigns.md has the command for more seeds.
  */
-@Tag("slow")
+@Tag("long")
 final class SteadyWritingTest {
     private static final List<RelayFault> FAULTS = List.of(
             RelayFault.SLOW,

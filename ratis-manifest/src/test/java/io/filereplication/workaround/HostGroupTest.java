@@ -42,7 +42,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The interceptors do not harm an application's own group. Its leader is a plain Ratis server. */
-@Tag("slow")
+@Tag("long")
 class HostGroupTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
 

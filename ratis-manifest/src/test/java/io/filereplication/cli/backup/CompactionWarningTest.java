@@ -30,7 +30,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * Tries each way to restore after each kind of history, on a real node. Each test has a directory, written as '@', that
  * starts with the files a, b and other, and has a backup. {@link KeptRestoreTest} has the histories that take hours.
  */
-@Tag("slow")
+@Tag("long")
 class CompactionWarningTest {
     private static final String WARNING = "a merged file with its inputs";
 

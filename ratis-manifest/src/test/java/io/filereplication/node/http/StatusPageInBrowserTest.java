@@ -32,7 +32,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** The pages in a real browser. {@code -Dscreenshots=DIRECTORY} keeps pictures. */
-@Tag("slow")
+@Tag("long")
 class StatusPageInBrowserTest {
     @TempDir
     static Path directory;
