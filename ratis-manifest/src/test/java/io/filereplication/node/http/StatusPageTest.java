@@ -116,7 +116,7 @@ class StatusPageTest {
 
         assertThat(page.html())
                 .contains(
-                        "n1: Any words (&#39;verify --accept&#39;)",
+                        "n1: Any words (&#39;fr verify --accept&#39;)",
                         "/runbook#the-files-belong-to-another-history",
                         "/runbook#a-path-is-blocked");
         assertThat(page.html() + page.text()).doesNotContain("salaries");
