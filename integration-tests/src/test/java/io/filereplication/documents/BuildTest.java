@@ -5,19 +5,32 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Checks the parts of the build that repeat a list from another file. */
+/** Checks the stages and tiers of CI, and the parts of the build that repeat a list from another file. */
 class BuildTest {
     private static final String PROPERTY = "([a-z0-9]+(?:\\.[a-z0-9-]+)+)";
     /** A benchmark prints the options that it reads with these methods, so the documents name only some of them. */
     private static final String PRINTED_OPTION = "\\b(?:numbers?|rows|seconds|selected)\\(\\s*\"" + PROPERTY + "\"";
+
+    /** The tags of tests that an ordinary user's first tier leaves out. */
+    private static final String OTHER_TAG = "@Tag\\(\"(?:long|root)\"\\)";
+
+    @TempDir
+    Path checkout;
 
     /** Maven passes all properties to tests, but a profile that starts a program must list each one. */
     @ParameterizedTest
@@ -30,9 +43,9 @@ class BuildTest {
         String documents =
                 Documents.read("docs/internals/campaigns.md") + Documents.read("docs/internals/benchmarks.md");
         Path directory = Documents.root().resolve(module).resolve(sources);
-        List<String> properties = findIn(directory, "\"" + PROPERTY + "\"");
+        List<String> properties = findIn(directory, BuildTest::isPartOfProgram, "\"" + PROPERTY + "\"");
         properties.retainAll(find("(?:-D|`)" + PROPERTY, documents));
-        properties.addAll(findIn(directory, PRINTED_OPTION));
+        properties.addAll(findIn(directory, BuildTest::isPartOfProgram, PRINTED_OPTION));
         String pom = Documents.read(module + "/pom.xml");
 
         assertThat(properties)
@@ -51,10 +64,15 @@ class BuildTest {
         assertThat(Documents.read(".github/workflows/ci.yml")).contains("stage: " + stages);
     }
 
-    @Test
-    void eachSetOfSlowTestsRunsInExactlyOneStage() throws IOException {
-        List<String> commands = find("(?m)^ *mvn (.*-Pslow,prebuilt.*)", Documents.read(".ci/run"));
+    @ParameterizedTest
+    @CsvSource({"'', '-Pslow,prebuilt '", "all, '-Pslow,prebuilt,all '"})
+    @EnabledOnOs(OS.LINUX)
+    void eachSetOfSlowTestsRunsInExactlyOneStage(String arguments, String profiles) throws Exception {
+        List<String> commands = runScript(arguments).stream()
+                .filter(command -> command.contains("prebuilt"))
+                .toList();
 
+        assertThat(commands).allMatch(command -> command.contains(profiles));
         assertThat(find("<(skip\\w+Tests)>", Documents.read("pom.xml")))
                 .isNotEmpty()
                 .allSatisfy(skip -> assertThat(commands)
@@ -65,17 +83,139 @@ class BuildTest {
                 .filteredOn(command -> !command.contains("-pl"))
                 .singleElement()
                 .asString()
-                .endsWith(" verify");
+                .contains(" verify ");
     }
 
-    private static List<String> findIn(Path directory, String regex) throws IOException {
-        List<String> properties = new ArrayList<>();
-        try (Stream<Path> files = Files.walk(directory)) {
-            for (Path source : files.filter(BuildTest::isPartOfProgram).toList()) {
-                properties.addAll(find(regex, Files.readString(source)));
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void allChangesOnlyTheTierOfTheSelectedStages() throws Exception {
+        List<String> first = runScript("test examples library");
+
+        assertThat(first).hasSize(3).noneMatch(command -> command.contains("all"));
+        assertThat(runScript("test all examples library"))
+                .containsExactly(first.get(0), "example all", first.get(2).replace("prebuilt", "prebuilt,all"));
+    }
+
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void theScriptAddsUpTheProcessorTimesOfEachClassAndTier() throws Exception {
+        runScript("all examples");
+        runScript("all examples");
+
+        assertThat(checkout.resolve("output"))
+                .content()
+                .containsSubsequence(" 61.0 s  AnIT (second tier)", " 1.5 s  AnIT (first tier)")
+                .contains("1 min 01 s in the second");
+    }
+
+    /** A test with any other tag would run with the quick tests. */
+    @Test
+    void eachTagBelongsToATier() throws IOException {
+        List<String> tags = new ArrayList<>();
+        for (String module : find("<module>([\\w-]+)</module>", Documents.read("pom.xml"))) {
+            tags.addAll(findInTests(module, "(?m)^ *@Tag\\(\"(.*)\"\\)"));
+        }
+
+        assertThat(tags).containsOnly("slow", "root", "long");
+        assertThat(find("<(?:excludedG|g)roups>(.+)</", Documents.read("pom.xml")))
+                .as("the tags that the build excludes, that \"slow\" runs and excludes, and that \"all\" runs")
+                .containsExactly("slow,root,long", "slow,root", "long", "slow,root,long");
+    }
+
+    @Test
+    void eachInvariantHasATestInTheFirstTier() throws IOException {
+        List<String> rows = find("(?m)^(\\|.*`\\w+(?:Test|IT)\\b.*)$", Documents.read("docs/internals/failures.md"));
+
+        assertThat(rows)
+                .hasSizeGreaterThan(40)
+                .allSatisfy(row -> assertThat(namesATestOfTheFirstTier(row))
+                        .as("one of these tests has no tag \"long\" or \"root\"")
+                        .isTrue());
+    }
+
+    /** Checks that the test above can fail. */
+    @ParameterizedTest
+    @CsvSource({
+        "`SizingIT`, false",
+        "`SizingIT.aLogEntryNeedsTheStatedHeap`, false",
+        "`RollingUpgradeIT.theNodesOfAnOldReleaseAreUpgradedInTurnAndGoBack`, false",
+        "`RollingUpgradeIT.theNodesOfTheNewestReleaseAreUpgradedInTurnAndGoBack`, true",
+        "`SizingIT` `GroupSimulationTest`, true",
+        "`StoredDataTest`, true"
+    })
+    void findsTheTierOfATest(String names, boolean isFirst) throws IOException {
+        assertThat(namesATestOfTheFirstTier(names)).isEqualTo(isFirst);
+    }
+
+    @Test
+    void aTestReadsEachPropertyOfTheNightlyRun() throws IOException {
+        List<String> properties = new ArrayList<>(findInTests("ratis-manifest", "\"" + PROPERTY + "\""));
+        properties.addAll(findInTests("integration-tests", "\"" + PROPERTY + "\""));
+
+        assertThat(find("-D" + PROPERTY, Documents.read(".github/workflows/ci.yml")))
+                .isNotEmpty()
+                .isSubsetOf(properties);
+    }
+
+    /** A class that is named without a method must belong to the first tier as a whole. */
+    private static boolean namesATestOfTheFirstTier(String text) throws IOException {
+        Matcher test = ReadmeTest.NAMED_TEST.matcher(text);
+        while (test.find()) {
+            String tagged = test.group(2) == null
+                    ? "(?m)^ *(" + OTHER_TAG + ")"
+                    : "(?m)^(" + OTHER_TAG + "| +" + OTHER_TAG + "(?:\n.+)*?\n +void " + test.group(2) + "\\()";
+            if (find(tagged, ReadmeTest.source(test.group(1))).isEmpty()) {
+                return true;
             }
         }
-        return properties;
+        return false;
+    }
+
+    /** Runs .ci/run as an ordinary user would, and returns its calls of a fake Maven and a fake .ci/example. */
+    private List<String> runScript(String arguments) throws Exception {
+        Path calls = Files.writeString(checkout.resolve("calls"), "");
+        Files.createDirectories(checkout.resolve("module/target"));
+        writeScript(".ci/run", Documents.read(".ci/run"));
+        writeScript(".ci/example", """
+                echo example "$@" >> calls
+                printf '%s\\n' '1000 first AnIT -' '500 first AnIT a' '61000 second AnIT b' >> module/target/processor-times
+                """);
+        writeScript("bin/mvn", "#!/bin/sh\necho \"$@\" >> calls\n");
+        writeScript("bin/id", "#!/bin/sh\necho 1000\n");
+        Path output = checkout.resolve("output");
+        Process script = new ProcessBuilder("bash", "-c", "PATH=$PWD/bin:$PATH exec bash .ci/run " + arguments)
+                .directory(checkout.toFile())
+                .redirectErrorStream(true)
+                .redirectOutput(output.toFile())
+                .start();
+        try {
+            assertThat(script.waitFor(2, TimeUnit.MINUTES)).isTrue();
+            assertThat(script.exitValue()).as(Files.readString(output)).isZero();
+        } finally {
+            script.destroyForcibly();
+        }
+        return Files.readAllLines(calls);
+    }
+
+    private void writeScript(String name, String text) throws IOException {
+        Path script = checkout.resolve(name);
+        Files.createDirectories(script.getParent());
+        Files.writeString(script, text);
+        Files.setPosixFilePermissions(script, PosixFilePermissions.fromString("rwx------"));
+    }
+
+    private static List<String> findInTests(String module, String regex) throws IOException {
+        return findIn(Documents.root().resolve(module + "/src/test/java"), Files::isRegularFile, regex);
+    }
+
+    private static List<String> findIn(Path directory, Predicate<Path> isSource, String regex) throws IOException {
+        List<String> found = new ArrayList<>();
+        try (Stream<Path> files = Files.walk(directory)) {
+            for (Path source : files.filter(isSource).toList()) {
+                found.addAll(find(regex, Files.readString(source)));
+            }
+        }
+        return found;
     }
 
     private static boolean isPartOfProgram(Path source) {

@@ -36,7 +36,7 @@ class ReadmeTest {
     private static final Pattern TEST = Pattern.compile("@\\w*Test\\b");
     private static final Pattern ASSERTION = Pattern.compile("\\b(assert|await|refuse|check|succeeds)");
     private static final Pattern CONTRACT = Pattern.compile("(?m)^\\w.* extends (\\w+Contract) ");
-    private static final Pattern NAMED_TEST = Pattern.compile("`(\\w+(?:Test|IT))(?:\\.(\\w+))?`");
+    static final Pattern NAMED_TEST = Pattern.compile("`(\\w+(?:Test|IT))(?:\\.(\\w+))?`");
 
     @Test
     void ciRunsTheDemoAndTheTests() throws Exception {
@@ -313,7 +313,7 @@ class ReadmeTest {
     /**
      * Returns the source of a test class, and of the contract whose tests it inherits. Empty if there is no such class.
      */
-    private static String source(String testClass) throws IOException {
+    static String source(String testClass) throws IOException {
         for (String module : List.of("replication-core", "ratis-manifest", "integration-tests")) {
             try (Stream<Path> files = Files.walk(Documents.root().resolve(module + "/src/test/java"))) {
                 Path found = files.filter(file -> file.endsWith(testClass + ".java"))
