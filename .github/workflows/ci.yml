@@ -4,14 +4,23 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
   workflow_dispatch:
+    inputs:
+      all:
+        description: Also run the second tier
+        type: boolean
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+env:
+  ALL: ${{ (github.event_name == 'schedule' || inputs.all) && 'all' || '' }}
 
 jobs:
   stage:
@@ -35,17 +44,34 @@ jobs:
           java-version: ${{ matrix.jdk }}
           cache: maven
 
+      - name: Cache the jars of earlier releases
+        if: matrix.stage == 'integration'
+        uses: actions/cache@v5
+        with:
+          path: integration-tests/target/released-*
+          # The POM names their commits.
+          key: released-${{ matrix.jdk }}-${{ env.ALL }}-${{ hashFiles('integration-tests/pom.xml', 'ratis-manifest/src/test/released/build.sh') }}
+
+      # A campaign with a number of minutes takes its first seed from the clock.
+      # The stalls of the operator's campaign need the profile "campaign".
+      - name: Choose fresh seeds
+        if: github.event_name == 'schedule'
+        run: |
+          seed=$(date +%s)
+          echo "SEEDS=-Dsimulation.first=$seed -Dbeside.first=$seed -Dsteady.first=$seed -Dsnapshots.seed=$seed" \
+            "-Dmodel.minutes=5 -Dgroups.minutes=5 -Dcampaign.minutes=5 -Dcampaign.election=1000 -Dcampaign.stalls=0" | tee -a "$GITHUB_ENV"
+
       - name: Allow the user namespaces that Chromium's sandbox and some tests need
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
 
       - name: Run the stage
         if: matrix.stage != 'root'
-        run: .ci/run ${{ matrix.stage }}
+        run: .ci/run ${{ env.ALL }} ${{ matrix.stage }} ${{ env.SEEDS }}
 
       # Without these variables, sudo would use the runner's default JDK and miss the cached libraries.
       - name: Run the stage as root
         if: matrix.stage == 'root'
-        run: sudo env "JAVA_HOME=$JAVA_HOME" "PATH=$PATH" "HOME=$HOME" .ci/run root
+        run: sudo env "JAVA_HOME=$JAVA_HOME" "PATH=$PATH" "HOME=$HOME" .ci/run ${{ env.ALL }} root
 
       - name: Keep the test reports
         if: failure()

@@ -9,12 +9,10 @@ import org.junit.jupiter.api.Test;
 
 /** Several nodes under every fault that we know of, from one seed each; what must be true is asked at every step. */
 final class SimulationTest {
-    /**
-     * Each build runs the same seeds. docs/internals/campaigns.md has the command for many others, which should run
-     * every night.
-     */
-    private static final long SEEDS = 60;
+    /** Only the nightly run sets other seeds. docs/internals/campaigns.md has the command for many more. */
+    private static final long FIRST = Long.getLong("simulation.first", 1);
 
+    private static final long SEEDS = 60;
     private static final long SEEDS_WITH_CALLERS = 25;
     private static final long SEEDS_WITH_STALLS = 6;
     private static final long SEEDS_WITH_PLACEMENTS = 10;
@@ -22,7 +20,7 @@ final class SimulationTest {
     /** Few, because large files are slow to simulate. */
     private static final long SEEDS_WITH_MOVES = 6;
 
-    private static final long FIRST_WITH_MOVES = 50;
+    private static final long FIRST_WITH_MOVES = Long.getLong("simulation.first", 50);
     private static final long LEAST_FAULTS = 100 * SEEDS;
     private static final int KERNELS = 2;
 
@@ -34,7 +32,7 @@ final class SimulationTest {
     @Test
     @Tag("slow")
     void everyClusterComesToRestWithExactlyTheRegisteredFiles() {
-        SeedRange.Result result = new SeedRange(1, SEEDS, () -> Variant.NONE).run(KERNELS);
+        SeedRange.Result result = new SeedRange(FIRST, SEEDS, () -> Variant.NONE).run(KERNELS);
         System.out.println(result.table());
         System.out.println(result.summary());
 
@@ -53,7 +51,7 @@ final class SimulationTest {
     @Test
     @Tag("slow")
     void concurrentCallersGetWhatTheApiPromises() {
-        SeedRange.Result result = new SeedRange(1, SEEDS_WITH_CALLERS, () -> Variant.CALLERS).run(KERNELS);
+        SeedRange.Result result = new SeedRange(FIRST, SEEDS_WITH_CALLERS, () -> Variant.CALLERS).run(KERNELS);
         System.out.println(result.summary());
 
         assertThat(result.reports()).as(result.summary()).isEmpty();
@@ -62,7 +60,7 @@ final class SimulationTest {
     @Test
     @Tag("long")
     void aStuckMemberSaysSoAndTheOthersMakeProgress() {
-        SeedRange.Result result = new SeedRange(1, SEEDS_WITH_STALLS, () -> Variant.STALLS).run(KERNELS);
+        SeedRange.Result result = new SeedRange(FIRST, SEEDS_WITH_STALLS, () -> Variant.STALLS).run(KERNELS);
 
         assertThat(result.reports()).as(result.summary()).isEmpty();
     }
@@ -70,7 +68,7 @@ final class SimulationTest {
     @Test
     @Tag("long")
     void viewsShowOnlyWholeChangesWhileFilesAreRegisteredInPlace() {
-        SeedRange.Result result = new SeedRange(1, SEEDS_WITH_PLACEMENTS, () -> Placements.VARIANT).run(KERNELS);
+        SeedRange.Result result = new SeedRange(FIRST, SEEDS_WITH_PLACEMENTS, () -> Placements.VARIANT).run(KERNELS);
 
         assertThat(result.reports()).as(result.summary()).isEmpty();
     }
@@ -78,7 +76,7 @@ final class SimulationTest {
     @Test
     @Tag("slow")
     void aRemovedVoterTakesNoOnlyCopyWithIt() {
-        SeedRange.Result result = new SeedRange(1, SEEDS_WITH_REMOVALS, () -> VoterRemovals.VARIANT).run(KERNELS);
+        SeedRange.Result result = new SeedRange(FIRST, SEEDS_WITH_REMOVALS, () -> VoterRemovals.VARIANT).run(KERNELS);
 
         assertThat(result.reports()).as(result.summary()).isEmpty();
     }
