@@ -3,7 +3,9 @@ package io.filereplication.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.FileReplication;
 import io.filereplication.OpenFile;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.pull.PullNumber;
@@ -14,40 +16,63 @@ import java.util.Map;
 import java.util.OptionalLong;
 import java.util.Random;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Operations on a running node: pause, bandwidth limits, drain, snapshots. */
+/** Operations on a running node: pause, bandwidth limits, drain, snapshots. All tests share one cluster. */
 @Tag("long")
 class OperatingIT {
     private static final int MIB = 1 << 20;
     private static final FilePath FILE = FilePath.of("file");
+    private static final Random RANDOM = new Random(3);
 
     @TempDir
-    Path directory;
+    static Path directory;
 
+    private static TestCluster cluster;
     private final byte[] content = new byte[8 * MIB];
-    private TestCluster cluster;
 
-    @BeforeEach
-    void startCluster() throws Exception {
-        new Random(3).nextBytes(content);
+    @BeforeAll
+    static void startCluster() throws Exception {
         cluster = new TestCluster(directory, 2).start();
         cluster.awaitCaughtUp(1);
         cluster.awaitCaughtUp(2);
     }
 
-    @AfterEach
-    void closeCluster() {
+    @AfterAll
+    static void closeCluster() {
         cluster.close();
+    }
+
+    /** A node would not pull the content of an earlier test again. */
+    @BeforeEach
+    void chooseContent() {
+        RANDOM.nextBytes(content);
+    }
+
+    @AfterEach
+    void resumeAndDeleteAllFiles() throws Exception {
+        for (Member member : cluster.members()) {
+            member.node().group().resumePulling();
+            member.node().group().resumeServing();
+        }
+        FileReplication files = cluster.node(1).files();
+        files.awaitCurrent().join();
+        for (FileEntry file : cluster.node(1).group().manifest().page(null, 100)) {
+            files.delete(file.path());
+        }
+        cluster.assertConverged(Map.of());
     }
 
     @Test
     void aNodeWhosePullingIsPausedGetsNothingUntilItIsResumed() throws Exception {
         ReplicatedGroup paused = cluster.node(2).group();
+        long failed = paused.pullStats().get(PullNumber.FAILED);
         paused.pausePulling();
         cluster.put(1, "file", content);
         await().atMost(TestCluster.TIMEOUT).until(() -> paused.manifest().get(FILE) != null);
@@ -59,15 +84,16 @@ class OperatingIT {
         paused.resumeServing();
 
         cluster.assertConverged(Map.of("file", content));
-        assertThat(paused.pullStats().get(PullNumber.FAILED)).isZero();
+        assertThat(paused.pullStats().get(PullNumber.FAILED)).isEqualTo(failed);
     }
 
     @Test
     void aNodeWhoseServingIsPausedIsBusyUntilItIsResumed() throws Exception {
         ReplicatedGroup origin = cluster.node(1).group();
+        long refused = origin.serveStats().refused();
         origin.pauseServing();
         cluster.put(1, "file", content);
-        await().atMost(TestCluster.TIMEOUT).until(() -> origin.serveStats().refused() > 0);
+        await().atMost(TestCluster.TIMEOUT).until(() -> origin.serveStats().refused() > refused);
         assertThat(cluster.filesOnDisk(2)).isEmpty();
 
         origin.resumeServing();

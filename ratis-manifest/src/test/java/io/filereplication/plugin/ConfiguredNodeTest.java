@@ -20,6 +20,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.cli.Said;
 import io.filereplication.config.NodeSettings;
+import io.filereplication.membership.JoinHandler;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.tls.SecretTls;
 import io.filereplication.wire.ClusterSecrets;
@@ -37,6 +38,7 @@ import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.FutureTask;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.util.LifeCycle;
@@ -239,13 +241,12 @@ class ConfiguredNodeTest {
         assertThat(build(joiningNode(n2, List.of(n1, n2))).server().getId()).hasToString(id);
     }
 
-    /** Takes 30 s longer, because the members give the old id time to return. */
     @Test
     void theSameSettingsBootstrapAGroupAndReplaceALostDisk() throws Exception {
         EmbeddedMember n3 = EmbeddedMember.of("n3", directory);
         List<EmbeddedMember> all = List.of(n1, n2, n3);
-        FileReplicationNode first = start(joiningNode(n1, all));
-        start(joiningNode(n2, all));
+        FileReplicationNode first = start(joiningNode(n1, all).setParameters(quickReplacement()));
+        start(joiningNode(n2, all).setParameters(quickReplacement()));
         try (FileReplicationNode lost = start(joiningNode(n3, all))) {
             await().atMost(BOUND).until(lost.group()::fullyCaughtUp);
             lost.files().put(FILE, source, NONE);
@@ -340,6 +341,13 @@ class ConfiguredNodeTest {
             first.group().changeMembers().remove(RaftPeerId.valueOf("n2"), BOUND);
         }
         wipe(n2);
+    }
+
+    /** The members give an old id 3 s to return, instead of 30 s. */
+    private static Parameters quickReplacement() {
+        Parameters parameters = new Parameters();
+        parameters.put(JoinHandler.GONE_PARAMETER, Duration.ofSeconds(3), Duration.class);
+        return parameters;
     }
 
     private static void wipe(EmbeddedMember member) throws IOException {
