@@ -9,6 +9,8 @@ import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.StateMachineObserver;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
+import io.filereplication.workaround.HostNames;
+import io.filereplication.workaround.StaleConnectionFix;
 import io.filereplication.write.Writer;
 import io.filereplication.write.WriterSettings;
 import java.io.IOException;
@@ -79,8 +81,10 @@ public final class ManifestMember extends Member {
     public Writer writer(RaftGroup group, Scheduler scheduler, WriterSettings settings) {
         NodeId self = NodeId.of(id());
         RaftGroupId id = group.getGroupId();
-        var connections =
-                new MemberConnections(properties, new Parameters(), scheduler::executeSoon, scheduler, () -> false);
+        var names = new HostNames(id(), scheduler, scheduler::executeSoon);
+        var staleConnections = new StaleConnectionFix(scheduler, names);
+        var connections = new MemberConnections(
+                properties, new Parameters(), names, staleConnections, scheduler::executeSoon, scheduler, () -> false);
         var polls = new MemberPolls(self, connections, scheduler);
         GroupClient client = new GroupClient(self, id, group::getPeers, connections, polls, scheduler::executeSoon);
         Writer writer = new Writer(

@@ -8,10 +8,12 @@ import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.stream.DataConnections;
 import io.filereplication.stream.DataStreamTransport;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClientHandshake;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.Credentials;
+import io.filereplication.workaround.HostNames;
 import java.nio.ByteBuffer;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -39,8 +41,12 @@ public record SessionProbe(NodeId self, ClusterSecrets secrets, Parameters tls) 
         NodeId asked = NodeId.of(peer.getId().toString());
         Credentials credentials = new Credentials(secrets, "", new GroupId(group.getUuid()), self);
         ClientHandshake handshake = new ClientHandshake(credentials, asked, new SecureRandom());
-        try (DataConnections connections =
-                        new DataConnections("test", TestCluster.properties(), tls, FetchConfig.defaults());
+        try (DataConnections connections = new DataConnections(
+                        "test",
+                        TestCluster.properties(),
+                        tls,
+                        new HostNames("test", new ManualScheduler(), Runnable::run),
+                        FetchConfig.defaults());
                 DataStreamTransport transport = new DataStreamTransport(group, id -> peer, connections);
                 PeerTransport.Response answer = transport.send(asked, Lane.SMALL, handshake.hello(), TIMEOUT);
                 PeerTransport.Packet packet = answer.next(TIMEOUT)) {

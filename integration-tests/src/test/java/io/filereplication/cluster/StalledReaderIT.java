@@ -12,9 +12,11 @@ import io.filereplication.pull.PullNumber;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.stream.DataConnections;
 import io.filereplication.stream.DataStreamTransport;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.Protocol;
 import io.filereplication.wire.WantedRange;
+import io.filereplication.workaround.HostNames;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -66,7 +68,11 @@ class StalledReaderIT {
                         .sayTo(cluster.peer(1), group);
                 List<PeerTransport.Response> answers = new ArrayList<>();
                 try (DataConnections connections = new DataConnections(
-                                "test", TestCluster.properties(), new Parameters(), FetchConfig.defaults());
+                                "test",
+                                TestCluster.properties(),
+                                new Parameters(),
+                                new HostNames("test", new ManualScheduler(), Runnable::run),
+                                FetchConfig.defaults());
                         DataStreamTransport transport =
                                 new DataStreamTransport(group, id -> behindProxy, connections)) {
                     for (int i = 0; i < REQUESTS; i++) {

@@ -39,7 +39,6 @@ import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.MethodDescriptor;
 import org.apache.ratis.util.IOUtils;
-import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.ProtoUtils;
 import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
@@ -223,9 +222,19 @@ public final class AdminClient {
     }
 
     /** Returns if something listens at {@code address}. Sends nothing. */
-    public static void probe(String address) throws IOException {
+    public void probe(String address) throws IOException {
         try (Socket socket = new Socket()) {
-            socket.connect(NetUtils.createSocketAddr(address), REQUEST_TIMEOUT.toIntExact(TimeUnit.MILLISECONDS));
+            socket.connect(connections.resolve(address), REQUEST_TIMEOUT.toIntExact(TimeUnit.MILLISECONDS));
+        }
+    }
+
+    /** Returns true if this server can resolve the host in {@code address}. Blocks only for its first lookup. */
+    public boolean canResolve(String address) {
+        try {
+            var unused = connections.resolve(address);
+            return true;
+        } catch (IOException e) {
+            return false;
         }
     }
 
@@ -233,7 +242,8 @@ public final class AdminClient {
     public static String rootCause(Exception failure) {
         Throwable root = Reasons.root(failure);
         // Ratis's message about a timeout describes its request.
-        return root instanceof TimeoutIOException || root instanceof TimeoutException
+        boolean isTimeout = root instanceof TimeoutIOException || root instanceof TimeoutException;
+        return isTimeout && !(root instanceof MemberConnections.LookupTimeoutException)
                 ? "no answer within " + REQUEST_TIMEOUT
                 : Reasons.of(root);
     }

@@ -266,7 +266,7 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
         }
         if (root instanceof UnknownHostException) {
             // The exception's message can be only the name. The name of a stopped container does not resolve.
-            return "its host name does not resolve";
+            return "its host name does not resolve (" + Reasons.of(root) + ")";
         }
         return Reasons.of(root);
     }

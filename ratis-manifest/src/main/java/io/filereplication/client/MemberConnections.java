@@ -1,5 +1,6 @@
 package io.filereplication.client;
 
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.MemberRequests;
@@ -9,10 +10,10 @@ import io.filereplication.time.Timeouts;
 import io.filereplication.tls.TlsProbe;
 import io.filereplication.workaround.ClientChannel;
 import io.filereplication.workaround.ClientChannel.Service;
+import io.filereplication.workaround.HostNames;
 import io.filereplication.workaround.StaleConnectionFix;
 import java.io.IOException;
 import java.net.InetSocketAddress;
-import java.net.SocketAddress;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Map;
@@ -25,6 +26,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
@@ -71,10 +73,11 @@ import org.jspecify.annotations.Nullable;
  * large packets, they would otherwise hold up the small ones, and the server would look unreachable. For a minute after
  * a timeout, smaller proposals and status requests also use such a <em>lane</em>.
  *
- * <p>While the server starts its groups, it uses no lanes, and timeouts replace nothing.
+ * <p>While the server starts its groups, it uses no lanes, and timeouts replace nothing. The same holds for a member
+ * whose name cannot be looked up, because gRPC needs the name server for each new connection.
  *
- * <p>A connection on which another server replies, or whose name has moved to another address, is replaced too. The
- * caller still gets the reply, because a joining node may know a member by a former id.
+ * <p>A connection on which another server replies is replaced too. The caller still gets the reply, because a joining
+ * node may know a member by a former id. If a member's name moves, its connections follow.
  *
  * <p>While a server rejects connections, the requests of all groups wait for one common attempt to connect. So the
  * first request after its return reaches it.
@@ -112,6 +115,8 @@ public final class MemberConnections implements AutoCloseable {
     private final RaftProperties properties;
     private final Parameters parameters;
     private final TimeDuration timeout;
+    private final HostNames names;
+    private final StaleConnectionFix staleConnections;
     private final TlsProbe tls;
     private final ServiceAddresses services;
     private final Executor worker;
@@ -133,13 +138,17 @@ public final class MemberConnections implements AutoCloseable {
     public MemberConnections(
             RaftProperties properties,
             Parameters parameters,
+            HostNames names,
+            StaleConnectionFix staleConnections,
             Executor worker,
             Ticker time,
             BooleanSupplier isStarting) {
         this.properties = properties;
         this.parameters = parameters;
         this.timeout = RaftClientConfigKeys.Rpc.requestTimeout(properties);
-        this.tls = new TlsProbe(parameters, time::nanoTime);
+        this.names = names;
+        this.staleConnections = staleConnections;
+        this.tls = new TlsProbe(parameters, names, time::nanoTime);
         this.services = new ServiceAddresses(properties);
         this.worker = worker;
         this.time = time;
@@ -157,9 +166,18 @@ public final class MemberConnections implements AutoCloseable {
             RaftClientRequest request,
             Function<RaftClientReply, R> toMessage) {}
 
+    /** A request has timed out without a connection, and the message names the lookup that has failed. */
+    static final class LookupTimeoutException extends TimeoutIOException {
+        private static final long serialVersionUID = 1;
+
+        LookupTimeoutException(String message) {
+            super(message);
+        }
+    }
+
     /** Sends the request once. Does not wait for the peer. */
     CompletableFuture<RaftClientReply> send(RaftPeer peer, RaftClientRequest request) {
-        if (isStarting.getAsBoolean()) {
+        if (!mayOpenFurtherConnection(address(services.preferred(peer), Service.CLIENT))) {
             return send(peer, COMMON_LANE, request);
         }
         ByteString content =
@@ -182,6 +200,10 @@ public final class MemberConnections implements AutoCloseable {
                 });
     }
 
+    private boolean mayOpenFurtherConnection(String address) {
+        return !isStarting.getAsBoolean() && names.failure(address).isEmpty();
+    }
+
     private CompletableFuture<RaftClientReply> send(RaftPeer peer, String lane, RaftClientRequest request) {
         return sendTo(peer, Service.CLIENT, lane, connection -> connection.send(request));
     }
@@ -194,7 +216,7 @@ public final class MemberConnections implements AutoCloseable {
     /** Calls a method of the plugin beside Ratis's client service. Does not wait for the peer. */
     <Q, R> CompletableFuture<R> call(RaftPeer peer, MethodDescriptor<Q, R> method, Q message) {
         return connect(services.preferred(peer), Service.CLIENT, COMMON_LANE)
-                .thenCompose(connection -> connection.call(method, message, timeout));
+                .thenCompose(connection -> connection.call(method, message, timeout, remote -> {}));
     }
 
     /** Identifies the connection that gets the administrative requests to {@code peer}. */
@@ -203,8 +225,12 @@ public final class MemberConnections implements AutoCloseable {
     }
 
     private static String key(RaftPeer peer, Service service) {
+        return peer.getId() + "@" + address(peer, service);
+    }
+
+    private static String address(RaftPeer peer, Service service) {
         String address = service == Service.ADMIN ? peer.getAdminAddress() : peer.getClientAddress();
-        return peer.getId() + "@" + (address == null || address.isEmpty() ? peer.getAddress() : address);
+        return address == null || address.isEmpty() ? peer.getAddress() : address;
     }
 
     private <R> CompletableFuture<R> sendTo(
@@ -238,12 +264,29 @@ public final class MemberConnections implements AutoCloseable {
         return tls.difference(address);
     }
 
+    /** Returns the address to which {@code address} leads. Blocks only for the first lookup of its name. */
+    InetSocketAddress resolve(String address) throws IOException {
+        return names.await(address);
+    }
+
+    /** Redirects the connections to {@code host}, which has lost an address. */
+    public void onMove(String host) {
+        for (Connection each : connections.values()) {
+            ManagedChannel channel = each.channel;
+            if (channel != null && RaftIds.host(each.address).equals(host)) {
+                staleConnections.redirect(channel, StaleConnectionFix.MOVED_TIMEOUT, () -> each.replace(channel));
+            }
+        }
+    }
+
     /** Closes the connections that no group uses any more. Call this regularly. */
     public void closeUnused() {
         timedOutNanos.values().removeIf(nanos -> time.nanoTime() - nanos >= MAX_UNUSED.toNanos());
         connections.forEach((key, each) -> {
             if ((isClosed || each.isUnused()) && connections.remove(key, each)) {
                 each.close();
+            } else {
+                names.watch(each.address);
             }
         });
     }
@@ -279,21 +322,9 @@ public final class MemberConnections implements AutoCloseable {
         }
     }
 
-    private static <R> CompletableFuture<R> within(TimeDuration limit, CompletableFuture<R> reply, Runnable onTimeout) {
-        return Timeouts.failAfter(
-                        Duration.of(limit.getDuration(), limit.getUnit().toChronoUnit()), reply)
-                .exceptionallyCompose(failure -> {
-                    if (!(failure instanceof TimeoutException)) {
-                        return CompletableFuture.failedFuture(failure);
-                    }
-                    onTimeout.run();
-                    return CompletableFuture.failedFuture(
-                            new TimeoutIOException("no reply within the timeout of " + limit));
-                });
-    }
-
     private final class Connection {
         private final RaftPeerId server;
+        private final String address;
         private final RaftClient client;
         /** Without it, requests use Ratis's blocking call, which also has a stream of its own. */
         private final @Nullable ManagedChannel channel;
@@ -309,13 +340,13 @@ public final class MemberConnections implements AutoCloseable {
 
         private long silentSinceNanos = time.nanoTime();
         private long nextReplacementNanos = time.nanoTime();
-        private long nextLookupNanos = time.nanoTime();
         private long nextAttemptNanos = time.nanoTime();
         private @Nullable CompletableFuture<Void> plannedAttempt;
         private Queue<RequestStream> idle = new ArrayDeque<>();
 
         Connection(RaftPeer peer, Service service) {
             server = peer.getId();
+            address = address(peer, service);
             client = RaftClient.newBuilder()
                     .setRaftGroup(RaftGroup.valueOf(RaftGroupId.randomId(), peer))
                     .setProperties(properties)
@@ -360,10 +391,12 @@ public final class MemberConnections implements AutoCloseable {
         <Q, R> CompletableFuture<R> send(AdminCall<Q, R> request, TimeDuration limit) {
             return channel == null
                     ? within(limit, sendOnWorker(request.request()).thenApply(request.toMessage()), () -> {})
-                    : call(request.method(), request.message(), limit);
+                    : call(request.method(), request.message(), limit, remote -> replaceIfMoved(channel, remote));
         }
 
-        <Q, R> CompletableFuture<R> call(MethodDescriptor<Q, R> method, Q request, TimeDuration limit) {
+        /** {@code onReply} gets the address that has replied. */
+        <Q, R> CompletableFuture<R> call(
+                MethodDescriptor<Q, R> method, Q request, TimeDuration limit, Consumer<InetSocketAddress> onReply) {
             if (channel == null) {
                 return CompletableFuture.failedFuture(new IOException("The connection has no access to gRPC"));
             }
@@ -374,7 +407,9 @@ public final class MemberConnections implements AutoCloseable {
                 public void onNext(R message) {
                     repliedNanos = time.nanoTime();
                     heard();
-                    replaceIfMoved(channel, call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR));
+                    if (call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR) instanceof InetSocketAddress remote) {
+                        onReply.accept(remote);
+                    }
                     reply.complete(message);
                 }
 
@@ -399,24 +434,35 @@ public final class MemberConnections implements AutoCloseable {
             });
         }
 
-        /** A list of groups does not say which server has sent it. */
-        private void replaceIfMoved(ManagedChannel used, @Nullable SocketAddress remote) {
-            if (remote instanceof InetSocketAddress connected && isLookupDue()) {
-                worker.execute(() -> {
-                    if (StaleConnectionFix.hasMoved(used.authority(), connected.getAddress())) {
-                        replace(used);
-                    }
-                });
-            }
+        private <R> CompletableFuture<R> within(TimeDuration limit, CompletableFuture<R> reply, Runnable onTimeout) {
+            return Timeouts.failAfter(
+                            Duration.of(limit.getDuration(), limit.getUnit().toChronoUnit()), reply)
+                    .exceptionallyCompose(failure -> {
+                        if (!(failure instanceof TimeoutException)) {
+                            return CompletableFuture.failedFuture(failure);
+                        }
+                        Optional<String> lookup = failedLookup();
+                        onTimeout.run();
+                        String message = "no reply within the timeout of " + limit;
+                        return CompletableFuture.failedFuture(
+                                lookup.isPresent()
+                                        ? new LookupTimeoutException(message + ", and " + lookup.get())
+                                        : new TimeoutIOException(message));
+                    });
         }
 
-        private synchronized boolean isLookupDue() {
-            long now = time.nanoTime();
-            if (now - nextLookupNanos < 0) {
-                return false;
+        /** Without a connection, gRPC may be waiting for the name server. */
+        private Optional<String> failedLookup() {
+            return channel == null || channel.getState(false) == ConnectivityState.READY
+                    ? Optional.empty()
+                    : names.failure(address);
+        }
+
+        /** A list of groups does not say which server has sent it. */
+        private void replaceIfMoved(ManagedChannel used, InetSocketAddress remote) {
+            if (names.hasMoved(address, remote.getAddress()) && isReplacementDue()) {
+                replace(used);
             }
-            nextLookupNanos = now + WRONG_SERVER_INTERVAL.toNanos();
-            return true;
         }
 
         private void replace(ManagedChannel used) {
@@ -528,7 +574,7 @@ public final class MemberConnections implements AutoCloseable {
         private synchronized boolean isSilent() {
             sendingTime = SENDING_TIME.after(sendingTime);
             long now = time.nanoTime();
-            if (now - silentSinceNanos < silence.toNanos() || isStarting.getAsBoolean()) {
+            if (now - silentSinceNanos < silence.toNanos() || !mayOpenFurtherConnection(address)) {
                 return false;
             }
             silence = SILENCE.after(silence);

@@ -7,6 +7,7 @@ import io.filereplication.membership.Reachability.Heartbeat;
 import io.filereplication.membership.Reachability.Sample;
 import io.filereplication.status.ReachReport;
 import java.net.ConnectException;
+import java.net.UnknownHostException;
 import java.util.EnumSet;
 import java.util.Set;
 import org.apache.ratis.protocol.exceptions.RaftException;
@@ -96,15 +97,24 @@ final class Link {
         }
     }
 
-    /** A port that is blocked although its node runs. */
-    record Obstacle(boolean isInbound, boolean isDataPort, boolean isRaftPort) {
+    /**
+     * A port that is blocked although its node runs.
+     *
+     * @param failedLookup says why this node knows no address of that port, if that is the cause
+     */
+    record Obstacle(
+            boolean isInbound,
+            boolean isDataPort,
+            boolean isRaftPort,
+            @Nullable String failedLookup) {
         String describe(String peer) {
             String ports = isDataPort && isRaftPort
                     ? "the Raft port and the data port"
                     : isDataPort ? "the data port" : "the Raft port";
             return isInbound
                     ? peer + " cannot connect to " + ports + " of this node"
-                    : "this node cannot connect to " + ports + " of " + peer;
+                    : "this node cannot connect to " + ports + " of " + peer
+                            + (failedLookup == null ? "" : ", because " + failedLookup);
         }
     }
 
@@ -128,6 +138,7 @@ final class Link {
 
     private Port raft = new Port(false, 0);
     private Port data = new Port(false, 0);
+    private @Nullable String failedLookup;
     private @Nullable ReachReport report;
     private int obstacleRounds;
 
@@ -186,9 +197,10 @@ final class Link {
             return new Obstacle(
                     true,
                     report.dataBlocked().contains(self),
-                    report.raftBlocked().contains(self));
+                    report.raftBlocked().contains(self),
+                    null);
         }
-        return data.state() == State.BLOCKED ? new Obstacle(false, true, false) : null;
+        return data.state() == State.BLOCKED ? new Obstacle(false, true, false, failedLookup) : null;
     }
 
     /** Returns true if both ports have responded in the last round, and the member reports so many working links. */
@@ -284,8 +296,13 @@ final class Link {
         silentRounds = -1;
     }
 
-    synchronized void onDataPortResponse() {
-        data = new Port(true, 0);
+    synchronized void onDataPortProbeEnd(@Nullable Throwable failure) {
+        if (failure == null) {
+            data = new Port(true, 0);
+        }
+        failedLookup = failure != null && Reasons.root(failure) instanceof UnknownHostException unknown
+                ? Reasons.of(unknown)
+                : null;
     }
 
     synchronized void onArrivals(long bytes) {

@@ -169,7 +169,7 @@ public final class Reachability {
         }
         CompletableFuture<?> sent = switch (probe) {
             case RAFT_PORT -> report(id, members.poll(id, ReachReport.REQUEST)).thenAccept(link::onReport);
-            case DATA_PORT -> dataPort.apply(id).thenRun(link::onDataPortResponse);
+            case DATA_PORT -> dataPort.apply(id).whenComplete((open, failure) -> link.onDataPortProbeEnd(failure));
             case ARRIVALS ->
                 members.send(id, StatusMessages.requestArrivals(self))
                         .thenApply(StatusMessages::decodeArrivals)
@@ -349,8 +349,9 @@ public final class Reachability {
         for (Verdict peer : verdicts()) {
             if (peer.obstacle() != null) {
                 String ports = peer.obstacle().describe(peer.member().value());
+                String suspects = peer.obstacle().failedLookup() == null ? "firewalls" : "the name server";
                 all.add(Code.PORT_BLOCKED
-                        .problem("A port is blocked: " + ports + ". Check firewalls and addresses")
+                        .problem("A port is blocked: " + ports + ". Check " + suspects + " and addresses")
                         .with("members", peer.member()));
             }
         }

@@ -197,6 +197,17 @@ final class GroupLeadership implements Succession.Raft {
                 (id, isStalled) -> staleConnections.test(division, RaftIds.peerId(id), isStalled));
     }
 
+    /** Keeps the addresses of all members at hand, because the name server may be down when they are needed. */
+    private void watchNames(RaftServer.Division division) {
+        AddressBook addresses = AddressBook.in(parameters);
+        for (RaftPeer member : members.all()) {
+            if (!member.getId().equals(division.getId())) {
+                staleConnections.watch(division, member);
+                Optional.ofNullable(addresses.addressOf(member)).ifPresent(context.node().hostNames::watch);
+            }
+        }
+    }
+
     private Sample sample(RaftLog log, NodeId id, Follower follower) {
         // A missing commit shows a dead connection before the silence does. The test of a connection takes an election
         // timeout of its own, so it starts as soon as the follower may miss its leader.
@@ -231,6 +242,7 @@ final class GroupLeadership implements Succession.Raft {
         polled = division;
         if (division != null) {
             logNewLeader(division);
+            watchNames(division);
             watchConnections(division);
             if (context.kind().isFileGroup()) {
                 reachability.probeEntries();

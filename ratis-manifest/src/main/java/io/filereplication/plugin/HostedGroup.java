@@ -15,7 +15,6 @@ import io.filereplication.beside.Referral;
 import io.filereplication.beside.Referrals;
 import io.filereplication.beside.Replica;
 import io.filereplication.beside.Step;
-import io.filereplication.client.AdminClient;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
@@ -442,7 +441,7 @@ final class HostedGroup implements LocalGroup {
 
     private boolean hasDataStream(RaftPeer server) {
         try {
-            AdminClient.probe(node.dataStreamAddress(server));
+            node.admin.probe(node.dataStreamAddress(server));
             return true;
         } catch (IOException | IllegalArgumentException e) {
             LOG.debug("{} has no data stream", server, e);

@@ -145,7 +145,7 @@ final class RatisGroup implements MemberChange.Group {
         try {
             requireCanJoin(joining, admin.info(group, joining));
             silent = node.dataStreamAddress(joining);
-            AdminClient.probe(silent);
+            admin.probe(silent);
         } catch (MemberChangeException e) {
             throw e;
         } catch (GroupMismatchException e) {
@@ -165,7 +165,7 @@ final class RatisGroup implements MemberChange.Group {
                     e);
         } catch (IOException e) {
             Optional<String> difference = TlsProbe.mayExplain(e)
-                    ? new TlsProbe(node.parameters, System::nanoTime).difference(joining.getAddress())
+                    ? new TlsProbe(node.parameters, node.hostNames, System::nanoTime).difference(joining.getAddress())
                     : Optional.empty();
             throw new IOException(silent + ": " + difference.orElseGet(() -> AdminClient.rootCause(e)), e);
         }

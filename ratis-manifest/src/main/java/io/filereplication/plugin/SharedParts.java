@@ -21,6 +21,7 @@ import io.filereplication.tls.SecretTls;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.ServerSessions;
 import io.filereplication.workaround.EntryArrivals;
+import io.filereplication.workaround.HostNames;
 import io.filereplication.workaround.PrivateAccess;
 import io.filereplication.workaround.StaleConnectionFix;
 import java.io.IOException;
@@ -69,6 +70,7 @@ final class SharedParts implements AutoCloseable {
     final WorkerFailure workerFailure = new WorkerFailure();
     final EntryArrivals entryArrivals = new EntryArrivals();
     final NodeMetrics metrics;
+    final HostNames hostNames;
     final PortProbes portProbes;
     final StartPeriod startPeriod;
     final StaleConnectionFix staleConnections;
@@ -113,13 +115,27 @@ final class SharedParts implements AutoCloseable {
             metrics = new NodeMetrics(groupThreads.newScheduler(self + "-metrics", 1));
             probeThreads = groupThreads.newScheduler(self + "-probes", PROBE_WORKERS);
             startPeriod = new StartPeriod(probeThreads);
-            staleConnections = new StaleConnectionFix(probeThreads);
+            hostNames = new HostNames(
+                    self.value(), probeThreads, applicationThreads.newExecutor(self + "-lookups", PROBE_WORKERS));
+            staleConnections = new StaleConnectionFix(probeThreads, hostNames);
             memberConnections = new MemberConnections(
-                    properties, this.parameters, probeThreads::executeSoon, probeThreads, startPeriod::isActive);
+                    properties,
+                    this.parameters,
+                    hostNames,
+                    staleConnections,
+                    probeThreads::executeSoon,
+                    probeThreads,
+                    startPeriod::isActive);
             polls = new MemberPolls(self, memberConnections, probeThreads);
             admin = new AdminClient(memberConnections);
-            dataConnections = new DataConnections(self.value(), properties, this.parameters, settings.fetch());
-            portProbes = new PortProbes(probeThreads, dataConnections);
+            dataConnections =
+                    new DataConnections(self.value(), properties, this.parameters, hostNames, settings.fetch());
+            portProbes = new PortProbes(probeThreads, hostNames, dataConnections);
+            hostNames.onMove(host -> {
+                staleConnections.onMove(host);
+                memberConnections.onMove(host);
+                dataConnections.closeUnused();
+            });
             secretsThread.execute(() -> {
                 secretsThread.execute(this::watchSecrets); // runs next, on the same thread
                 ServerSessions.loadAlgorithms();

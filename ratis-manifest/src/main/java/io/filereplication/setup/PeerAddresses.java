@@ -1,5 +1,6 @@
 package io.filereplication.setup;
 
+import io.filereplication.workaround.HostNames;
 import java.net.UnknownHostException;
 import java.util.List;
 import java.util.Objects;
@@ -52,7 +53,7 @@ public final class PeerAddresses {
                     "Peer " + peer + " has no " + what + ": set it in its RaftPeer.Builder as host:port");
         }
         try {
-            NetUtils.createSocketAddr(address);
+            var unused = HostNames.parse(address);
         } catch (IllegalArgumentException e) {
             throw new IllegalArgumentException(
                     "The " + what + " '" + address + "' of peer " + peer
@@ -64,7 +65,7 @@ public final class PeerAddresses {
     }
 
     private static void hasPort(String what, RaftPeerId peer, String address) {
-        if (NetUtils.createSocketAddr(address).getPort() == 0) {
+        if (HostNames.parse(address).getPort() == 0) {
             throw new IllegalArgumentException("The " + what + " '" + address + "' of peer " + peer
                     + " has port 0, and no member can find a port that is chosen at the start: name a fixed port");
         }

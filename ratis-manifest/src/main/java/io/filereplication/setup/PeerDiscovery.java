@@ -5,9 +5,9 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.workaround.InterceptedCall;
 import java.io.IOException;
-import java.net.InetSocketAddress;
 import java.util.UUID;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
 import org.apache.ratis.proto.RaftProtos.GroupListRequestProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
@@ -43,7 +43,7 @@ public record PeerDiscovery(LocalServer local, AddressBook addresses, Consumer<R
         for (RaftGroupId group : admin.list(peer)) {
             try {
                 RaftPeerProto self = admin.rawInfo(group, peer).getRole().getSelf();
-                return reachable(self.getDataStreamAddress(), peer);
+                return reachable(self.getDataStreamAddress(), peer, admin::canResolve);
             } catch (IOException e) {
                 // Ratis closes a group that has removed the server, whose other groups go on.
                 failure = new IOException(AdminClient.rootCause(e), e);
@@ -54,16 +54,16 @@ public record PeerDiscovery(LocalServer local, AddressBook addresses, Consumer<R
 
     /**
      * A server that listens on all interfaces, or at a name that is unknown here, is reached at the host of its Raft
-     * address. Blocks.
+     * address.
      */
-    static String reachable(String reported, RaftPeer peer) throws IOException {
+    static String reachable(String reported, RaftPeer peer, Predicate<String> canResolve) throws IOException {
         if (reported.isEmpty()) {
             throw new IOException("it is still starting, or runs without the plugin or with release 0.4.0 or older."
                     + " If this lasts, start it with this release, or pass its address to setDataStreamAddresses of"
                     + " the plugin's builder");
         }
         String host = RaftIds.host(reported);
-        return host.matches("[\\[\\]0:.]*") || new InetSocketAddress(host, 0).isUnresolved()
+        return host.matches("[\\[\\]0:.]*") || !canResolve.test(reported)
                 ? RaftIds.host(peer.getAddress()) + reported.substring(host.length())
                 : reported;
     }

@@ -7,6 +7,7 @@ import io.filereplication.fetch.SilenceLimit;
 import io.filereplication.log.Reasons;
 import io.filereplication.wire.Protocol;
 import io.filereplication.workaround.ClientBytes;
+import io.filereplication.workaround.HostNames;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -51,6 +52,7 @@ public final class DataConnections implements AutoCloseable {
     private final String name;
     private final RaftProperties properties;
     private final @Nullable Parameters parameters;
+    private final HostNames names;
     private final FetchConfig timeouts;
     /** Guarded by this object. */
     private final Map<Key, DataStreamConnection> connections = new HashMap<>();
@@ -70,7 +72,12 @@ public final class DataConnections implements AutoCloseable {
      *     only complete messages, so it is set to the longest wait for one
      */
     public DataConnections(
-            String name, RaftProperties properties, @Nullable Parameters parameters, FetchConfig timeouts) {
+            String name,
+            RaftProperties properties,
+            @Nullable Parameters parameters,
+            HostNames names,
+            FetchConfig timeouts) {
+        this.names = names;
         this.timeouts = timeouts;
         this.name = name;
         this.properties = new RaftProperties(properties);
@@ -110,6 +117,7 @@ public final class DataConnections implements AutoCloseable {
                     lane,
                     properties,
                     parameters,
+                    names,
                     silence,
                     () -> AddressBook.in(parameters).forget(member));
             connections.put(key, fresh);
@@ -162,12 +170,16 @@ public final class DataConnections implements AutoCloseable {
                 .anyMatch(each -> each.nextSilenceLimit().isLinkSlow(now));
     }
 
-    /** Closes the idle connections, among them those of former members and groups. Call this regularly. */
+    /**
+     * Closes the idle connections, among them those of former members and groups, and the silent ones to a member's
+     * former address. Call this regularly, and when a name has moved.
+     */
     public void closeUnused() {
         List<DataStreamConnection> unused;
         synchronized (this) {
             unused = connections.values().stream()
-                    .filter(each -> isClosed || each.isIdleFor(timeouts.acknowledgementTimeout()))
+                    .filter(each ->
+                            isClosed || each.isIdleFor(timeouts.acknowledgementTimeout()) || each.isLeftBehind())
                     .toList();
             connections.values().removeAll(unused);
         }

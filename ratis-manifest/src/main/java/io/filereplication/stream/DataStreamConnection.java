@@ -6,11 +6,13 @@ import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.fetch.SilenceLimit;
 import io.filereplication.fetch.SilentPeerException;
-import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
 import io.filereplication.workaround.ClientBytes;
+import io.filereplication.workaround.HostNames;
+import io.filereplication.workaround.StaleConnectionFix;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.HashMap;
@@ -37,8 +39,6 @@ import org.apache.ratis.protocol.DataStreamReply;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
-import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
-import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.ReferenceCountedObject;
 import org.jspecify.annotations.Nullable;
 
@@ -57,6 +57,7 @@ final class DataStreamConnection {
     private final RaftPeer peer;
     private final RaftProperties properties;
     private final @Nullable Parameters parameters;
+    private final HostNames names;
     private final ThreadPoolExecutor connector;
     private final Inflow inflow;
     private final Runnable onBroken;
@@ -65,6 +66,9 @@ final class DataStreamConnection {
      * thread uses this map.
      */
     private final Map<RaftGroupId, DataStreamClient> ofGroups = new HashMap<>();
+
+    /** The address that the client dials, also when it reconnects. Null before the first request. */
+    private volatile @Nullable InetAddress dialled;
 
     private final Object lock = new Object();
     private @Nullable DataStreamClient client;
@@ -82,6 +86,7 @@ final class DataStreamConnection {
             Lane lane,
             RaftProperties properties,
             @Nullable Parameters parameters,
+            HostNames names,
             SilenceLimit silenceLimit,
             Runnable onBroken) {
         this.onBroken = onBroken;
@@ -90,6 +95,7 @@ final class DataStreamConnection {
         this.peer = peer;
         this.properties = properties;
         this.parameters = parameters;
+        this.names = names;
         this.connector =
                 new ThreadPoolExecutor(1, 1, 10, TimeUnit.SECONDS, new LinkedBlockingQueue<>(MAX_WAITING), task -> {
                     Thread thread = new Thread(task, name + "-connector");
@@ -110,6 +116,16 @@ final class DataStreamConnection {
     /** Returns true if this connection leads to {@code address}, and bytes have arrived on it within {@code time}. */
     boolean hasReceivedFrom(String address, Duration time) {
         return address().equals(address) && inflow.hasReceivedWithin(time, System.nanoTime());
+    }
+
+    /** Returns true if the peer's name has lost the address of this connection, and nothing arrives from there. */
+    boolean isLeftBehind() {
+        return hasMoved() && !inflow.hasReceivedWithin(StaleConnectionFix.MOVED_TIMEOUT, System.nanoTime());
+    }
+
+    private boolean hasMoved() {
+        InetAddress used = dialled;
+        return used != null && names.hasMoved(address(), used);
     }
 
     boolean isUsable() {
@@ -203,9 +219,10 @@ final class DataStreamConnection {
                 return client;
             }
         }
-        // Without the lock, because this resolves the peer's name and reads TLS files.
-        avoidReverseLookup(address());
-        DataStreamClient built = newClient().build();
+        // Without the lock, because this reads TLS files, and may wait for the first lookup of the peer's name.
+        InetAddress target = names.await(address()).getAddress();
+        dialled = target;
+        DataStreamClient built = HostNames.buildClient(address(), target, newClient()::build);
         synchronized (lock) {
             client = built; // if the connection was retired meanwhile, the release closes the client
             throwIfRetired();
@@ -218,17 +235,6 @@ final class DataStreamConnection {
                 .setDataStreamServer(peer)
                 .setProperties(properties)
                 .setParameters(parameters);
-    }
-
-    /**
-     * Registers an IP address as its own host name. With TLS, Ratis reads the peer's host name on an event loop that
-     * all connections share, and Java would do a reverse DNS lookup for an IP address there.
-     */
-    private static void avoidReverseLookup(String address) {
-        String host = RaftIds.host(address);
-        if (host.startsWith("[") || NetUtil.isValidIpV4Address(host)) {
-            NetUtils.StaticResolution.put(host, host);
-        }
     }
 
     /** Called with {@link #lock} held. */
@@ -499,7 +505,7 @@ final class DataStreamConnection {
 
         @Override
         public void doubtConnection() {
-            if (System.nanoTime() - createdNanos >= MIN_DOUBTED_AGE.toNanos()) {
+            if (System.nanoTime() - createdNanos >= MIN_DOUBTED_AGE.toNanos() || hasMoved()) {
                 broken();
             }
         }

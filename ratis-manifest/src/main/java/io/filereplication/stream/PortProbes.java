@@ -1,13 +1,15 @@
 package io.filereplication.stream;
 
 import io.filereplication.time.Scheduler;
+import io.filereplication.workaround.HostNames;
 import java.io.IOException;
+import java.net.InetSocketAddress;
 import java.nio.channels.SocketChannel;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import org.apache.ratis.util.NetUtils;
+import java.util.concurrent.CompletionException;
 
 /**
  * Tests if data ports accept TCP connections. The peer's kernel accepts them, so a busy peer passes, and so does every
@@ -29,6 +31,7 @@ public final class PortProbes {
     private static final Duration RECENT_BYTES = Duration.ofSeconds(2);
 
     private final Scheduler scheduler;
+    private final HostNames names;
     private final DataConnections connections;
     /** Guarded by this object. */
     private final Map<String, Probe> recent = new HashMap<>();
@@ -43,8 +46,9 @@ public final class PortProbes {
         }
     }
 
-    /** The workers of {@code scheduler} resolve names and connect. */
-    public PortProbes(Scheduler scheduler, DataConnections connections) {
+    /** The workers of {@code scheduler} connect. */
+    public PortProbes(Scheduler scheduler, HostNames names, DataConnections connections) {
+        this.names = names;
         this.scheduler = scheduler;
         this.connections = connections;
     }
@@ -68,18 +72,19 @@ public final class PortProbes {
             return last.result();
         }
         recent.values().removeIf(each -> each.hasExpired(second));
-        CompletableFuture<Void> begun = new CompletableFuture<>();
+        CompletableFuture<Void> begun =
+                names.resolve(address).thenAcceptAsync(PortProbes::open, scheduler::executeSoon);
         recent.put(address, new Probe(second, begun));
-        scheduler.executeSoon(() -> {
-            // An interrupt ends the connect of a channel, so a closing server does not wait for the timeout.
-            try (SocketChannel channel = SocketChannel.open()) {
-                channel.socket().connect(NetUtils.createSocketAddr(address), CONNECT_TIMEOUT_MILLIS);
-                begun.complete(null);
-            } catch (IOException | RuntimeException e) {
-                begun.completeExceptionally(e);
-            }
-        });
         return begun;
+    }
+
+    private static void open(InetSocketAddress port) {
+        // An interrupt ends the connect of a channel, so a closing server does not wait for the timeout.
+        try (SocketChannel channel = SocketChannel.open()) {
+            channel.socket().connect(port, CONNECT_TIMEOUT_MILLIS);
+        } catch (IOException e) {
+            throw new CompletionException(e);
+        }
     }
 
     private long second() {

@@ -2,6 +2,7 @@ package io.filereplication.tls;
 
 import io.filereplication.log.Reasons;
 import io.filereplication.wire.TlsKeys;
+import io.filereplication.workaround.HostNames;
 import java.io.FilterInputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -32,7 +33,6 @@ import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.protocol.exceptions.AlreadyClosedException;
 import org.apache.ratis.protocol.exceptions.RaftException;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
-import org.apache.ratis.util.NetUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -49,6 +49,7 @@ public final class TlsProbe {
 
     private final @Nullable SecretTls secretTls;
     private final Kind own;
+    private final HostNames names;
     private final LongSupplier nanoTime;
     private final Duration timeout;
     private final Map<String, CompletableFuture<Result>> recent = new ConcurrentHashMap<>();
@@ -68,11 +69,12 @@ public final class TlsProbe {
     private record Result(long nanos, Optional<String> difference) {}
 
     /** Creates a probe for a node whose clients are built with {@code parameters}. */
-    public TlsProbe(Parameters parameters, LongSupplier nanoTime) {
-        this(parameters, nanoTime, TIMEOUT);
+    public TlsProbe(Parameters parameters, HostNames names, LongSupplier nanoTime) {
+        this(parameters, names, nanoTime, TIMEOUT);
     }
 
-    TlsProbe(Parameters parameters, LongSupplier nanoTime, Duration timeout) {
+    TlsProbe(Parameters parameters, HostNames names, LongSupplier nanoTime, Duration timeout) {
+        this.names = names;
         this.timeout = timeout;
         this.secretTls = SecretTls.in(parameters);
         this.nanoTime = nanoTime;
@@ -120,7 +122,7 @@ public final class TlsProbe {
         Attempt attempt = new Attempt();
         boolean isRejected;
         try (attempt) {
-            isRejected = !attempt.isServed(NetUtils.createSocketAddr(address));
+            isRejected = !attempt.isServed(names.await(address));
         } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
             // If the member closes the connection while this node still writes, a reset overtakes its alert.
             isRejected = !(Reasons.root(e) instanceof SocketTimeoutException);

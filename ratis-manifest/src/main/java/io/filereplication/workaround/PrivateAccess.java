@@ -116,6 +116,11 @@ public final class PrivateAccess {
             field("util.PeerProxyMap", "peers", Map.class),
             field("util.PeerProxyMap$PeerAndProxy", "peer", RaftPeer.class));
 
+    static final PrivateAccess STATIC_RESOLUTION = new PrivateAccess(
+            "Ratis's StaticResolution keeps an entry for each member's host, which names that host itself",
+            "ignore these entries",
+            field("util.NetUtils$StaticResolution", "HOST_TO_RESOLVED", Map.class));
+
     static final PrivateAccess APPEND_STREAM = onLeader(
             "a large change on a slow link causes elections",
             "raise the election timeout",
@@ -220,6 +225,7 @@ public final class PrivateAccess {
             CLIENT_BYTES,
             PEER_CHANNEL,
             PEER_ADDRESS,
+            STATIC_RESOLUTION,
             APPEND_STREAM,
             SNAPSHOT_PIECES,
             CACHE_EVICTION,

@@ -1,18 +1,19 @@
 package io.filereplication.workaround;
 
+import io.filereplication.ids.RaftIds;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
-import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.UnknownHostException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
-import java.util.stream.Stream;
+import java.util.function.Consumer;
 import org.apache.ratis.grpc.server.GrpcServicesImpl;
 import org.apache.ratis.proto.RaftProtos.ReadIndexReplyProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
@@ -20,9 +21,11 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerRpcWithProxy;
+import org.apache.ratis.thirdparty.io.grpc.Attributes;
 import org.apache.ratis.thirdparty.io.grpc.CallOptions;
 import org.apache.ratis.thirdparty.io.grpc.Channel;
 import org.apache.ratis.thirdparty.io.grpc.ClientCall;
+import org.apache.ratis.thirdparty.io.grpc.ClientStreamTracer;
 import org.apache.ratis.thirdparty.io.grpc.ConnectivityState;
 import org.apache.ratis.thirdparty.io.grpc.Grpc;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
@@ -37,13 +40,18 @@ import org.jspecify.annotations.Nullable;
  * about as long again after the repair. If a firewall has forgotten the connection, they wait even longer, while
  * heartbeats pass on a connection of their own.
  *
- * <p>The same applies if the peer's name has moved to another address, and another server replies at the old one.
+ * <p>A channel also keeps the address that it has once resolved. A new leader would dial a pod's former address, which
+ * drops packets, and lose its quorum meanwhile. So each channel is {@linkplain #redirect redirected} as soon as the
+ * peer's name has moved, whatever the role of this server.
  *
  * <p>All groups of a server share the connection, so it stays if it passes a test. Thread-safe. Never blocks.
  */
 public final class StaleConnectionFix {
     /** The groups of a server notice a stall within this time, and one new connection serves them all. */
     private static final Duration MIN_TIMEOUT = Duration.ofSeconds(3);
+
+    /** The timeout for an address that the peer's name has lost, which makes a dead connection likely. */
+    public static final Duration MOVED_TIMEOUT = Duration.ofSeconds(1);
 
     private static final Duration MAX_TIMEOUT = Duration.ofSeconds(7);
 
@@ -59,10 +67,68 @@ public final class StaleConnectionFix {
                     .build();
 
     private final Scheduler scheduler;
+    private final HostNames names;
     private final Set<RaftPeerId> recent = ConcurrentHashMap.newKeySet();
+    private final Map<RaftPeerId, Member> members = new ConcurrentHashMap<>();
+    /** The channels for which {@link #redirect} has not finished. */
+    private final Set<ManagedChannel> redirecting = ConcurrentHashMap.newKeySet();
 
-    public StaleConnectionFix(Scheduler scheduler) {
+    private record Member(RaftServer server, RaftPeer peer, Duration timeout) {}
+
+    public StaleConnectionFix(Scheduler scheduler, HostNames names) {
         this.scheduler = scheduler;
+        this.names = names;
+    }
+
+    /** Makes the server's channels to {@code peer} follow its name. Call this regularly. */
+    public void watch(RaftServer.Division division, RaftPeer peer) {
+        names.watch(peer.getAddress());
+        members.put(peer.getId(), new Member(division.getRaftServer(), peer, timeout(division, MOVED_TIMEOUT)));
+    }
+
+    /** Redirects the server's channels to the watched members on {@code host}, which has lost an address. */
+    public void onMove(String host) {
+        members.forEach((id, member) -> {
+            if (RaftIds.host(member.peer().getAddress()).equals(host)) {
+                Runnable replacement = () -> replace(member.server(), id);
+                scheduler.executeSoon(() ->
+                        channels(member.server(), id).forEach(each -> redirect(each, member.timeout(), replacement)));
+            }
+        });
+    }
+
+    /**
+     * Makes sure that {@code channel} uses no former address of its host. A channel without a connection only forgets
+     * its addresses. A connection to a former address stays as long as the peer replies on it within {@code timeout},
+     * and then {@code replacement} runs on a worker.
+     */
+    public void redirect(ManagedChannel channel, Duration timeout, Runnable replacement) {
+        if (!redirecting.add(channel)) {
+            return;
+        }
+        if (channel.getState(false) != ConnectivityState.READY) {
+            redirecting.remove(channel);
+            channel.enterIdle(); // Waiting calls go to the new address.
+            return;
+        }
+        ping(channel, timeout, pong -> {
+            redirecting.remove(channel);
+            InetSocketAddress remote = pong.remote();
+            if (remote != null && !names.hasMoved(channel.authority(), remote.getAddress())) {
+                return;
+            }
+            if (remote == null || (pong.hasReplied() && !isOfAnotherMember(remote))) {
+                scheduler.executeAfter(HostNames.LOOKUP_INTERVAL, () -> redirect(channel, timeout, replacement));
+            } else {
+                scheduler.executeSoon(replacement);
+            }
+        });
+    }
+
+    /** The reply to a ping does not say which server has sent it. */
+    private boolean isOfAnotherMember(InetSocketAddress former) {
+        return members.values().stream()
+                .anyMatch(member -> names.leadsTo(member.peer().getAddress(), former));
     }
 
     /**
@@ -71,24 +137,37 @@ public final class StaleConnectionFix {
      */
     public void test(RaftServer.Division division, RaftPeerId peer, BooleanSupplier isStalled) {
         RaftServer server = division.getRaftServer();
-        Duration timeout = timeout(division);
+        Duration timeout = timeout(division, MIN_TIMEOUT);
         Runnable onStale = () -> {
             if (isStalled.getAsBoolean() && recent.add(peer)) {
                 scheduler.schedule(timeout, () -> recent.remove(peer));
                 scheduler.executeSoon(() -> replace(server, peer));
             }
         };
-        scheduler.executeSoon(() -> PrivateAccess.PEER_CHANNEL.use(division, ratis -> {
-            Object client = client(server, peer);
-            if (client != null) {
-                ping((Channel) ratis.call(client, "channel"), timeout, onStale);
-                // A candidate does not use this channel, and the ping must not open it.
-                if (ratis.call(client, "hbChannel") instanceof ManagedChannel heartbeats
-                        && heartbeats.getState(false) == ConnectivityState.READY) {
-                    ping(heartbeats, timeout, onStale);
+        scheduler.executeSoon(() -> {
+            List<ManagedChannel> channels = channels(server, peer);
+            for (ManagedChannel channel : channels) {
+                // A candidate does not use the channel for heartbeats, and the ping must not open it.
+                if (channel.equals(channels.get(0)) || channel.getState(false) == ConnectivityState.READY) {
+                    test(channel, timeout, onStale);
                 }
             }
-        }));
+        });
+    }
+
+    void test(Channel channel, Duration timeout, Runnable onStale) {
+        if (names.failure(channel.authority()).isPresent()) {
+            return; // A new connection would have no address, while this one may recover.
+        }
+        ping(channel, timeout, pong -> {
+            InetSocketAddress remote = pong.remote();
+            if (!pong.hasReplied()) {
+                onStale.run();
+            } else if (remote != null && names.hasMoved(channel.authority(), remote.getAddress())) {
+                // The peer itself may have replied. Its connection then advances within the timeout.
+                scheduler.schedule(timeout, onStale);
+            }
+        });
     }
 
     /**
@@ -111,43 +190,59 @@ public final class StaleConnectionFix {
     }
 
     /** The election timeout is the operator's estimate of how long a healthy connection may pause. */
-    private static Duration timeout(RaftServer.Division division) {
+    private static Duration timeout(RaftServer.Division division, Duration min) {
         long election = division.properties().minRpcTimeoutMs();
-        return Duration.ofMillis(Math.max(MIN_TIMEOUT.toMillis(), Math.min(MAX_TIMEOUT.toMillis(), election)));
+        return Duration.ofMillis(Math.max(min.toMillis(), Math.min(MAX_TIMEOUT.toMillis(), election)));
     }
 
-    void ping(Channel channel, Duration timeout, Runnable onStale) {
-        var options = CallOptions.DEFAULT.withDeadlineAfter(timeout.toMillis(), TimeUnit.MILLISECONDS);
+    /** {@code remote} is null if the ping has got no connection. */
+    private record Pong(boolean hasReplied, @Nullable InetSocketAddress remote) {}
+
+    private static void ping(Channel channel, Duration timeout, Consumer<Pong> onEnd) {
+        // The call's own attributes lack the address after a timeout.
+        AtomicReference<@Nullable InetSocketAddress> remote = new AtomicReference<>();
+        ClientStreamTracer tracer = new ClientStreamTracer() {
+            @Override
+            public void streamCreated(Attributes transport, Metadata headers) {
+                if (transport.get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR) instanceof InetSocketAddress address) {
+                    remote.set(address);
+                }
+            }
+        };
+        var options = CallOptions.DEFAULT
+                .withDeadlineAfter(timeout.toMillis(), TimeUnit.MILLISECONDS)
+                .withStreamTracerFactory(new ClientStreamTracer.Factory() {
+                    @Override
+                    public ClientStreamTracer newClientStreamTracer(
+                            ClientStreamTracer.StreamInfo info, Metadata headers) {
+                        return tracer;
+                    }
+                });
         var call = channel.newCall(PING, options);
         ClientCall.Listener<ReadIndexReplyProto> onReply = new ClientCall.Listener<>() {
             @Override
             public void onClose(Status status, Metadata trailers) {
-                if (NO_REPLY.contains(status.getCode())) {
-                    onStale.run();
-                } else if (call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR)
-                        instanceof InetSocketAddress remote) {
-                    scheduler.executeSoon(() -> {
-                        if (hasMoved(channel.authority(), remote.getAddress())) {
-                            onStale.run();
-                        }
-                    });
-                }
+                onEnd.accept(new Pong(!NO_REPLY.contains(status.getCode()), remote.get()));
             }
         };
         call.start(onReply, new Metadata());
         call.halfClose();
     }
 
-    /**
-     * Returns true if the host of {@code authority} resolves only to addresses other than {@code connected}. Blocks.
-     */
-    public static boolean hasMoved(String authority, InetAddress connected) {
-        try {
-            return Stream.of(InetAddress.getAllByName(authority.replaceFirst(":\\d+$", "")))
-                    .noneMatch(address -> address.isAnyLocalAddress() || address.equals(connected));
-        } catch (UnknownHostException e) {
-            return false; // a new connection would fail
+    /** Returns the channel for log entries and votes, and then that for heartbeats if there is one. */
+    private static List<ManagedChannel> channels(RaftServer server, RaftPeerId peer) {
+        List<ManagedChannel> channels = new ArrayList<>();
+        Object client = client(server, peer);
+        if (client != null) {
+            PrivateAccess.PEER_CHANNEL.use(server.getId(), ratis -> {
+                for (String field : List.of("channel", "hbChannel")) {
+                    if (ratis.call(client, field) instanceof ManagedChannel channel) {
+                        channels.add(channel);
+                    }
+                }
+            });
         }
+        return channels;
     }
 
     /** Returns null if the server is closing, has never had this peer, or does not use gRPC. */

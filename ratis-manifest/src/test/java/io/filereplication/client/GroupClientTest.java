@@ -244,7 +244,7 @@ final class GroupClientTest {
         failures.add(new IOException("UNAVAILABLE", new UnknownHostException("n2")));
 
         assertThatThrownBy(() -> ask().join())
-                .hasMessageContaining("it cannot be reached: its host name does not resolve");
+                .hasMessageContaining("it cannot be reached: its host name does not resolve (n2)");
     }
 
     /** The member answered, so the error must not say that it cannot be reached. */

@@ -7,6 +7,9 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.log.Closer;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.testing.FreePorts;
+import io.filereplication.time.ManualScheduler;
+import io.filereplication.workaround.HostNames;
+import io.filereplication.workaround.StaleConnectionFix;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.InetAddress;
@@ -433,7 +436,11 @@ class MemberConnectionsTest {
                 properties, TimeDuration.valueOf(timeoutMillis, TimeUnit.MILLISECONDS));
         ExecutorService workers = Executors.newCachedThreadPool();
         closer.add(workers::shutdownNow);
-        return closer.add(new MemberConnections(properties, new Parameters(), workers, () -> nanos, () -> isStarting));
+        ManualScheduler scheduler = new ManualScheduler();
+        HostNames names = new HostNames("test", scheduler, Runnable::run);
+        var staleConnections = new StaleConnectionFix(scheduler, names);
+        return closer.add(new MemberConnections(
+                properties, new Parameters(), names, staleConnections, workers, () -> nanos, () -> isStarting));
     }
 
     private CompletableFuture<RaftClientReply> send(MemberConnections connections, RaftGroupId group, String text) {

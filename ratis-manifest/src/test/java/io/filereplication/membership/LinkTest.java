@@ -110,7 +110,7 @@ final class LinkTest {
         for (Fact fact : facts) {
             switch (fact) {
                 case RAFT -> link.onReport(report(facts.contains(Fact.INBOUND) ? Set.of(SELF) : Set.of()));
-                case DATA -> link.onDataPortResponse();
+                case DATA -> link.onDataPortProbeEnd(null);
                 case PASSES -> endProbe(null);
                 case REJECTED -> endProbe(new RaftException("the server is starting"));
                 case REFUSED -> endProbe(new IOException(new ConnectException()));

@@ -25,8 +25,10 @@ import io.filereplication.stream.DataStreamTransport;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.testing.MapManifest;
 import io.filereplication.time.BandwidthLimits;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.time.ThreadScheduler;
 import io.filereplication.wire.ClusterSecrets;
+import io.filereplication.workaround.HostNames;
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
@@ -253,8 +255,12 @@ class ServingThreadsTest {
     }
 
     private AuthenticatedFetcher fetcher(NodeId client) {
-        DataConnections connections =
-                closer.add(new DataConnections("test", new RaftProperties(), new Parameters(), FETCH));
+        DataConnections connections = closer.add(new DataConnections(
+                "test",
+                new RaftProperties(),
+                new Parameters(),
+                new HostNames("test", new ManualScheduler(), Runnable::run),
+                FETCH));
         return new AuthenticatedFetcher(
                 ServingNode.credentials(client),
                 new DataStreamTransport(GROUP, id -> peer, connections),

@@ -16,6 +16,7 @@ import io.filereplication.fetch.SilentPeerException;
 import io.filereplication.serve.AnswerChannel;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.time.ManualScheduler;
+import io.filereplication.workaround.HostNames;
 import io.filereplication.workaround.PendingWrites;
 import java.io.IOException;
 import java.io.InputStream;
@@ -52,7 +53,6 @@ import org.apache.ratis.server.api.DataStreamApi;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
-import org.apache.ratis.util.NetUtils;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -80,6 +80,7 @@ class DataStreamTransportTest {
             .build();
     private final RaftProperties properties = new RaftProperties();
     private final List<AutoCloseable> open = new ArrayList<>();
+    private final HostNames names = new HostNames("test", new ManualScheduler(), Runnable::run);
     private final List<DataStreamTransport> ofGroups = new ArrayList<>();
 
     @AfterEach
@@ -114,24 +115,6 @@ class DataStreamTransportTest {
                             FetchException.class, e -> assertThat(e.kind()).isEqualTo(FetchException.Kind.UNREACHABLE))
                     .hasMessageContaining("ended");
         }
-    }
-
-    /**
-     * With TLS, Ratis looks up the name of the peer on an event loop. A slow name service would stop all connections.
-     */
-    @Test
-    void anIpAddressIsItsOwnNameAndNoNameServiceIsAsked() throws Exception {
-        server((request, stream) -> {
-            send(stream, bytes("response"));
-            stream.close();
-            return 0;
-        });
-        try (PeerTransport.Response response = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
-            assertThat(text(response)).isEqualTo("response");
-        }
-        assertThat(NetUtils.createSocketAddr(peer.getDataStreamAddress()).getAddress())
-                .as("the name before the slash is known without a lookup")
-                .hasToString("127.0.0.1/127.0.0.1");
     }
 
     /** Ratis would reconnect on an event loop that all connections share, and wait there for another such loop. */
@@ -259,7 +242,7 @@ class DataStreamTransportTest {
         DataConnections shared = connections(PATIENT);
         Tap tap = new Tap(ofNewGroup(shared));
         // This scheduler runs nothing, so no probe connects.
-        PortProbes probes = new PortProbes(new ManualScheduler(), shared);
+        PortProbes probes = new PortProbes(new ManualScheduler(), names, shared);
         assertThat(probes.connect(peer.getDataStreamAddress())).isNotDone();
 
         await().atMost(LONG).until(() -> {
@@ -521,7 +504,7 @@ class DataStreamTransportTest {
     @Test
     void aRetiredConnectionSendsNothingAndDoesNotSayThatThePeerIsOutOfReach() throws Exception {
         DataStreamConnection connection = new DataStreamConnection(
-                "test", peer, Lane.SMALL, properties, new Parameters(), new SilenceLimit(LONG, LONG), () -> {});
+                "test", peer, Lane.SMALL, properties, new Parameters(), names, new SilenceLimit(LONG, LONG), () -> {});
         connection.retire();
 
         assertThat(connection.isUsable()).isFalse();
@@ -545,7 +528,7 @@ class DataStreamTransportTest {
         Parameters parameters = new Parameters();
         new AddressBook(List.of(), member -> CompletableFuture.failedFuture(new IOException("Connection refused")))
                 .installIn(parameters);
-        DataConnections connections = new DataConnections("test", properties, parameters, PATIENT);
+        DataConnections connections = new DataConnections("test", properties, parameters, names, PATIENT);
         open.add(connections);
 
         assertThatThrownBy(() -> ofNewGroup(connections).send(PEER, Lane.SMALL, bytes("?"), CONNECT))
@@ -628,7 +611,7 @@ class DataStreamTransportTest {
     }
 
     private DataConnections connections(FetchConfig timeouts) {
-        DataConnections shared = new DataConnections("test", properties, new Parameters(), timeouts);
+        DataConnections shared = new DataConnections("test", properties, new Parameters(), names, timeouts);
         open.add(shared);
         return shared;
     }

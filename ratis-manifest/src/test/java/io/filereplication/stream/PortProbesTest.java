@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.time.ManualScheduler;
+import io.filereplication.workaround.HostNames;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -20,8 +21,9 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class PortProbesTest {
     private final ManualScheduler time = new ManualScheduler();
-    private final PortProbes probes =
-            new PortProbes(time, new DataConnections("test", new RaftProperties(), null, FetchConfig.defaults()));
+    private final HostNames names = new HostNames("test", time, Runnable::run);
+    private final PortProbes probes = new PortProbes(
+            time, names, new DataConnections("test", new RaftProperties(), null, names, FetchConfig.defaults()));
     private final ServerSocket port = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
 
     PortProbesTest() throws IOException {}

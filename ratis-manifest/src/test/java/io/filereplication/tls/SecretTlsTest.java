@@ -6,8 +6,10 @@ import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import io.filereplication.testing.FreePorts;
+import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.TlsKeys;
+import io.filereplication.workaround.HostNames;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.Socket;
@@ -187,7 +189,7 @@ class SecretTlsTest {
     }
 
     private String probe(Parameters own) {
-        return new TlsProbe(own, () -> 0, TIMEOUT)
+        return new TlsProbe(own, new HostNames("test", new ManualScheduler(), Runnable::run), () -> 0, TIMEOUT)
                 .difference("127.0.0.1:" + raftPort)
                 .orElse("");
     }

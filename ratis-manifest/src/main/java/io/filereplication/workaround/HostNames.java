@@ -1,0 +1,271 @@
+package io.filereplication.workaround;
+
+import io.filereplication.log.Reasons;
+import io.filereplication.time.Scheduler;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.URI;
+import java.net.UnknownHostException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
+import org.apache.ratis.util.IOUtils;
+import org.apache.ratis.util.NetUtils.StaticResolution;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Knows where the host names of a server's members point. Ratis 3.3.0 resolves a name for each data connection, so it
+ * needs a name server all the time, while a gRPC channel keeps the address that it has once resolved.
+ *
+ * <p>Each name in use is looked up once a second in the background, which Java mostly answers from its cache. The
+ * addresses of the last successful lookup stay valid while later ones fail or hang, so only the first lookup of a name
+ * delays a caller. An <em>address</em> of type String has the form {@code host:port}.
+ *
+ * <p>Thread-safe. Only {@link #await} and {@link #buildClient} block.
+ */
+public final class HostNames {
+    private static final Logger LOG = LoggerFactory.getLogger(HostNames.class);
+
+    static final Duration LOOKUP_INTERVAL = Duration.ofSeconds(1);
+    /** A lookup counts as failed until it returns. The system's resolver may wait much longer. */
+    static final Duration LOOKUP_TIMEOUT = Duration.ofSeconds(3);
+    /** Ends the lookups for former members. */
+    static final Duration MAX_UNUSED = Duration.ofMinutes(2);
+
+    private final String owner;
+    private final Scheduler scheduler;
+    private final Executor lookups;
+    private final Resolver resolver;
+    private final Map<String, Host> hosts = new ConcurrentHashMap<>();
+    private final List<Consumer<String>> listeners = new CopyOnWriteArrayList<>();
+
+    /** Returns all addresses of a host. Blocks, and ignores interrupts. */
+    interface Resolver {
+        InetAddress[] resolve(String host) throws UnknownHostException;
+    }
+
+    /**
+     * @param owner the prefix of log lines
+     * @param lookups its threads may hang in the system's resolver, so nobody should wait for their end
+     */
+    public HostNames(String owner, Scheduler scheduler, Executor lookups) {
+        this(owner, scheduler, lookups, host -> InetAddress.getAllByName(isLiteral(host) ? host : aliasOf(host)));
+    }
+
+    HostNames(String owner, Scheduler scheduler, Executor lookups, Resolver resolver) {
+        this.owner = owner;
+        this.scheduler = scheduler;
+        this.lookups = lookups;
+        this.resolver = resolver;
+    }
+
+    /**
+     * Splits an address as Ratis does, but without a lookup.
+     *
+     * @throws IllegalArgumentException if the address has no valid host or port
+     */
+    public static InetSocketAddress parse(String address) {
+        String text = address.trim();
+        boolean hasScheme = text.contains("://");
+        URI uri = URI.create(hasScheme ? text : (text.startsWith("/") ? "/" : "//") + text);
+        if (uri.getHost() == null || uri.getPort() < 0 || !(hasScheme || "".equals(uri.getPath()))) {
+            throw new IllegalArgumentException("The address '" + address + "' is not host:port");
+        }
+        return InetSocketAddress.createUnresolved(uri.getHost(), uri.getPort());
+    }
+
+    /** Keeps the name in {@code address} known. Call this regularly for each member. Ignores an invalid address. */
+    public void watch(String address) {
+        var unused = hostIn(address);
+    }
+
+    /** Passes a host name to {@code listener} whenever it has lost an address. The listener may block briefly. */
+    public void onMove(Consumer<String> listener) {
+        listeners.add(listener);
+    }
+
+    /**
+     * Completes with the first known address of the host. Fails with an {@link UnknownHostException} if no lookup has
+     * succeeded yet.
+     */
+    public CompletableFuture<InetSocketAddress> resolve(String address) {
+        return CompletableFuture.completedFuture(address)
+                .thenApply(HostNames::parse)
+                .thenCompose(target -> host(target.getHostString())
+                        .firstAddress()
+                        .thenApply(found -> new InetSocketAddress(found, target.getPort())));
+    }
+
+    /** Like {@link #resolve}, but waits for the first lookup. */
+    public InetSocketAddress await(String address) throws IOException {
+        try {
+            // The timeout matters only if the server has closed.
+            return resolve(address).get(2 * LOOKUP_TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+        } catch (ExecutionException | TimeoutException e) {
+            throw IOUtils.asIOException(Reasons.unwrap(e));
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw IOUtils.toInterruptedIOException("The lookup of " + address + " was interrupted", e);
+        }
+    }
+
+    /** Returns true if the host in {@code address} is known to have only addresses other than {@code connected}. */
+    public boolean hasMoved(String address, InetAddress connected) {
+        List<InetAddress> known = hostIn(address).map(host -> host.addresses).orElse(List.of());
+        return !known.isEmpty() && known.stream().noneMatch(each -> each.isAnyLocalAddress() || each.equals(connected));
+    }
+
+    /** Returns true if a new connection to {@code address} could arrive at {@code target}. */
+    boolean leadsTo(String address, InetSocketAddress target) {
+        return hostIn(address)
+                        .filter(host -> host.addresses.contains(target.getAddress()))
+                        .isPresent()
+                && parse(address).getPort() == target.getPort();
+    }
+
+    /** Describes the latest lookup of the host in {@code address} if it has failed. The text names the host. */
+    public Optional<String> failure(String address) {
+        return hostIn(address).map(host -> host.failure);
+    }
+
+    /**
+     * Calls {@code builder} while Ratis resolves the host in {@code address} without a lookup. The name stays in the
+     * client's address, because TLS needs it. An IP address becomes its own name, which avoids a reverse lookup on an
+     * event loop. Ratis's table belongs to the whole JVM, so the application's entries are left as they were.
+     */
+    public static <T> T buildClient(String address, InetAddress at, Supplier<T> builder) {
+        String host = parse(address).getHostString();
+        String ip = at.getHostAddress();
+        synchronized (StaticResolution.class) {
+            String before = StaticResolution.get(host);
+            StaticResolution.put(host, ip);
+            try {
+                return builder.get();
+            } finally {
+                StaticResolution.put(host, Objects.requireNonNullElse(before, host));
+                if (before == null) {
+                    PrivateAccess.STATIC_RESOLUTION.use(
+                            host,
+                            ratis -> ((Map<?, ?>) ratis.call(StaticResolution.class, "HOST_TO_RESOLVED")).remove(host));
+                }
+            }
+        }
+    }
+
+    /** Follows the application's own entry in Ratis's table, and never sees one of {@link #buildClient}. */
+    private static String aliasOf(String host) {
+        synchronized (StaticResolution.class) {
+            return Objects.requireNonNullElse(StaticResolution.get(host), host);
+        }
+    }
+
+    private static boolean isLiteral(String host) {
+        return NetUtil.isValidIpV4Address(host) || NetUtil.isValidIpV6Address(host);
+    }
+
+    private Optional<Host> hostIn(String address) {
+        try {
+            return Optional.of(host(parse(address).getHostString()));
+        } catch (IllegalArgumentException e) {
+            return Optional.empty(); // A connection to it reports the mistake.
+        }
+    }
+
+    private Host host(String name) {
+        Host host = hosts.get(name);
+        if (host == null) {
+            Host added = new Host(name);
+            host = Objects.requireNonNullElse(hosts.putIfAbsent(name, added), added);
+            if (host == added) {
+                added.start();
+            }
+        }
+        host.usedNanos = scheduler.nanoTime();
+        return host;
+    }
+
+    private final class Host {
+        private final String name;
+        private final CompletableFuture<Void> firstLookup = new CompletableFuture<>();
+        private volatile List<InetAddress> addresses = List.of();
+        private volatile @Nullable String failure;
+        private volatile long usedNanos = scheduler.nanoTime();
+
+        Host(String name) {
+            this.name = name;
+        }
+
+        void start() {
+            if (isLiteral(name)) {
+                lookUp(); // needs no name server, and never changes
+            } else {
+                lookups.execute(this::refresh);
+            }
+        }
+
+        CompletableFuture<InetAddress> firstAddress() {
+            return firstLookup.thenCompose(done -> addresses.isEmpty()
+                    ? CompletableFuture.failedFuture(new UnknownHostException(failure))
+                    : CompletableFuture.completedFuture(addresses.get(0)));
+        }
+
+        private void refresh() {
+            if (scheduler.nanoTime() - usedNanos >= MAX_UNUSED.toNanos()) {
+                hosts.remove(name, this);
+                return;
+            }
+            List<InetAddress> before = addresses;
+            var timeout = scheduler.schedule(LOOKUP_TIMEOUT, () -> fail("the name server does not reply"));
+            try {
+                lookUp();
+            } finally {
+                timeout.cancel();
+                scheduler.schedule(LOOKUP_INTERVAL, () -> lookups.execute(this::refresh));
+            }
+            if (!addresses.containsAll(before)) {
+                listeners.forEach(listener -> listener.accept(name));
+                LOG.info(
+                        "{}: {} has moved to {}",
+                        owner,
+                        name,
+                        addresses.stream().map(InetAddress::getHostAddress).toList());
+            }
+        }
+
+        private void lookUp() {
+            try {
+                addresses = List.of(resolver.resolve(name));
+                failure = null;
+                firstLookup.complete(null);
+            } catch (UnknownHostException e) {
+                // Java's message is "name: reason", or only the name if it comes from the cache.
+                String reason = Reasons.of(e).replace(name + ": ", "");
+                fail(reason.equals(name) ? "the name is unknown" : reason);
+            }
+        }
+
+        private void fail(String reason) {
+            boolean isNew = failure == null && !addresses.isEmpty();
+            failure = "the lookup of " + name + " has failed: " + reason;
+            if (isNew) {
+                LOG.info("{}: {}. Its last known address stays in use", owner, failure);
+            }
+            firstLookup.complete(null);
+        }
+    }
+}
