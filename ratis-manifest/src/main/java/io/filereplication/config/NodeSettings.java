@@ -84,7 +84,7 @@ public record NodeSettings(
     /** The value of {@link NodeKeys#SECRETS} that selects the environment variable. */
     public static final String ENVIRONMENT = "environment";
     /** The shell command that the error about a missing secret recommends. */
-    public static final String NEW_SECRET = "(umask 077; head -c 32 /dev/urandom | base64 > FILE)";
+    public static final String NEW_SECRET = "(umask 077; echo \"k1:$(head -c 32 /dev/urandom | base64)\" > FILE)";
 
     private static final String ELECTION_TIMEOUT_MIN = "1s";
     private static final String ELECTION_TIMEOUT_MAX = "2s";

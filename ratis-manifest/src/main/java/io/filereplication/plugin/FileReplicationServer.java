@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.FileReplication;
+import io.filereplication.config.NodeSettings;
 import io.filereplication.setup.RatisVersion;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
@@ -397,7 +398,7 @@ public final class FileReplicationServer implements AutoCloseable {
             } catch (NoSuchFileException e) {
                 throw new IOException(
                         "There is no secret " + file.toAbsolutePath() + ": copy it from another member, or make the"
-                                + " first one with (umask 077; head -c 32 /dev/urandom | base64 > FILE)",
+                                + " first one with " + NodeSettings.NEW_SECRET,
                         e);
             }
         }

@@ -15,6 +15,7 @@ import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.Base64;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
@@ -108,6 +109,18 @@ class ClusterSecretsTest {
     void oneLineWithoutAColonIsTheSecretItself() throws IOException {
         ClusterSecrets secrets = ClusterSecrets.ofText(RAW + "\n", "a test");
         assertThat(find(secrets, "default")).isEqualTo(RAW.getBytes(StandardCharsets.UTF_8));
+    }
+
+    @Test
+    void aBareSecretBesideAnotherIsRejectedWithTheSpellingThatKeepsIt() throws IOException {
+        assertThatThrownBy(() -> ClusterSecrets.ofText(RAW + "\nk2:" + HEX, "a test"))
+                .hasMessageContainingAll("Line 1", "'default:'", "hexadecimal", "Rotate the secret")
+                .hasMessageNotContaining(RAW);
+
+        String rewritten = "default:" + HexFormat.of().formatHex(RAW.getBytes(StandardCharsets.UTF_8));
+        assertThat(ClusterSecrets.ofText(rewritten + "\nk2:" + HEX, "a test")
+                        .accepts(ClusterSecrets.ofText(RAW + "\n", "a test").primary()))
+                .isTrue();
     }
 
     @ParameterizedTest

@@ -36,7 +36,7 @@ public final class SecretCommand {
             description = {
                 "Generates a new secret, and writes it as a line ID:SECRET.",
                 "Give the same file to every member. To rotate secrets without downtime: add the new line after the old one on "
-                        + "all nodes, then move it to the top on all nodes, then remove the old line. See the operations guide."
+                        + "all nodes, then move it to the top on all nodes, then remove the old line. See 'Rotate the secret' in the runbook."
             },
             mixinStandardHelpOptions = true)
     public static final class Generate implements Callable<Integer> {
