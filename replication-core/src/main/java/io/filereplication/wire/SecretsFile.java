@@ -193,8 +193,10 @@ final class SecretsFile {
     private static ClusterSecret parseLine(String line) {
         int colon = line.indexOf(':');
         if (colon < 0) {
-            throw new IllegalArgumentException("the line must have the form keyId:secret. If it is a secret that had no id, rewrite it as '"
-                    + RAW_KEY_ID + ":' and the hexadecimal of its text, without the line end: see 'Rotate the secret' in the runbook");
+            throw new IllegalArgumentException(
+                    "the line must have the form keyId:secret. If it is a secret that had no id, rewrite it as '"
+                            + RAW_KEY_ID
+                            + ":' and the hexadecimal of its text, without the line end: see 'Rotate the secret' in the runbook");
         }
         String value = line.substring(colon + 1).strip();
         boolean hex = value.length() >= 2 * ClusterSecret.MIN_BYTES
