@@ -108,7 +108,7 @@ public final class FilteredCopies {
                 continue;
             }
             losingNoCopy = losingNoCopy == null ? filesLosingNoCopy(paths) : losingNoCopy;
-            if (copies == 0 || !losingNoCopy.get(file)) {
+            if (!losingNoCopy.get(file)) {
                 return Optional.of(paths.get(file) + " must be on " + next.neededCopies()
                         + " of the remaining voters, but is on " + copies + ". "
                         + votersWithoutCopy.stream()

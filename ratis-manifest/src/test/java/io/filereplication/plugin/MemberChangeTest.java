@@ -346,6 +346,21 @@ final class MemberChangeTest {
     }
 
     @Test
+    void anOnlyCopyBlocksTheRemovalOfItsVoterButNotTheReplacementOfItsLostDisk() throws Exception {
+        excludeHotFiles("a", "b");
+        assertThatThrownBy(() -> remove("c")).hasMessageContaining("hot/a must be on 1 of the remaining voters");
+        stops("c");
+        assertThatThrownBy(() -> change().addInPlace(peer("d"), List.of(peer("c")), WAIT))
+                .as("at another address, the old disk may be intact")
+                .hasMessageContaining("but is on 0");
+
+        RaftPeer newDisk = RaftPeer.newBuilder(peer("c")).setId("c-k4xwz").build();
+
+        assertThat(change().addInPlace(newDisk, List.of(peer("c")), WAIT))
+                .containsExactlyInAnyOrder(peer("a"), peer("b"), newDisk);
+    }
+
+    @Test
     void aFifthVoterJoinsAlthoughFiltersAllowAFileOnlyTwoCopies() throws Exception {
         group.members = voters("a", "b", "c", "d");
         excludeHotFiles("c", "d");
