@@ -76,7 +76,7 @@ public final class JoinHandler {
          * Verifies that the joining node knows the shared secret. Otherwise throws an exception that names the node and
          * the reason.
          */
-        void prove(RaftPeer joining) throws IOException, InterruptedException;
+        void prove(JoinRequest request) throws IOException, InterruptedException;
 
         /**
          * Makes the node a member with its startup role, in place of the {@code replaced} members, and returns the
@@ -136,7 +136,7 @@ public final class JoinHandler {
         String result = "it failed, see its log";
         boolean hasSucceeded = false;
         try {
-            group.prove(requester);
+            group.prove(request);
             List<RaftPeer> replaced = predecessors(request);
             if (!replaced.isEmpty()) {
                 awaitSilence(replaced);

@@ -53,11 +53,11 @@ public final class ListedMembers {
         return exact != null || entry == null ? exact : withId(entry, id);
     }
 
-    /** Returns the entry with this name, or null. */
+    /** Returns the entry with the name of {@code node}, or null. */
     @Nullable
-    RaftPeer entry(MemberName name) {
+    RaftPeer entryOf(RaftPeer node) {
         return entries.stream()
-                .filter(entry -> name.equals(MemberName.of(entry)))
+                .filter(entry -> !named(MemberName.of(entry), List.of(node)).isEmpty())
                 .findFirst()
                 .orElse(null);
     }

@@ -350,6 +350,14 @@ public final class LogIdentity {
         return Optional.ofNullable(respondedNanos.get(member)).map(at -> Duration.ofNanos(time.nanoTime() - at));
     }
 
+    /** Returns true if the member has just responded that it abstains from elections. */
+    boolean abstains(NodeId member) {
+        return abstaining.contains(member)
+                && sinceResponse(member)
+                        .filter(since -> since.compareTo(RESPONSE_TIMEOUT) < 0)
+                        .isPresent();
+    }
+
     /** Returns true if the member responds, and its log has a different history or has diverged. */
     public boolean isOther(NodeId member) {
         Conflict conflict = conflicts.get(member);

@@ -66,14 +66,34 @@ public record MembershipReport(
                         : "This node has lost its log, and now joins the group under a new id");
     }
 
+    /** The reason why this node does not vote yet. */
+    public Optional<Problem> abstention() {
+        Standing standing = participation.standing();
+        return standing.isRejected() || standing.is(Standing.Kind.VOTING)
+                ? Optional.empty()
+                : Optional.ofNullable(standing.problem());
+    }
+
+    /** An obstacle to an election that this node has recorded. */
+    public Optional<String> electionObstacle() {
+        if (abstention().isPresent()) {
+            return Optional.of("this node does not vote yet");
+        }
+        LogIdentity peers = participation.peers();
+        List<NodeId> abstaining =
+                members.voters().stream().filter(peers::abstains).sorted().toList();
+        if (abstaining.isEmpty()) {
+            return peers.mismatch();
+        }
+        return Optional.of(LogIdentity.names(abstaining) + (abstaining.size() == 1 ? " does" : " do")
+                + " not vote, for example after the loss of a disk");
+    }
+
     /** Returns the membership problems other than {@link #exclusion}. */
     public List<Problem> problems() {
         LogIdentity peers = participation.peers();
         List<Problem> problems = new ArrayList<>(peers.problems());
-        Standing standing = participation.standing();
-        if (!standing.isRejected() && !standing.is(Standing.Kind.VOTING) && standing.problem() != null) {
-            problems.add(standing.problem());
-        }
+        abstention().ifPresent(problems::add);
         if (joining != null) {
             joining.problem().ifPresent(problems::add);
         }
@@ -93,7 +113,7 @@ public record MembershipReport(
         // Report nodes that the settings list but the group never added, because files then have fewer copies than the
         // operator expects.
         Set<NodeId> absent = members.listedButNeverMembers(
-                id -> manifest.session(id) != null || peers.isOther(id) || manifest.history() == null);
+                peers.self, id -> manifest.session(id) != null || peers.isOther(id) || manifest.history() == null);
         if (!absent.isEmpty()) {
             int voters = members.voters().size();
             problems.add(Code.NEVER_ADDED

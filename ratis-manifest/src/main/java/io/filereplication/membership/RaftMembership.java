@@ -4,6 +4,7 @@ import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.status.JoinRequest;
 import io.filereplication.stream.DataStreamAddresses;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -125,12 +126,14 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
     }
 
     /**
-     * Returns the member that has taken over the name and the listed address of {@code former}, which is now elsewhere.
-     * This node would send the messages for {@code former} to that member.
+     * Returns the member that has taken over the name and the listed address of the requester, which is now elsewhere.
+     * A requester that has just generated its id has no successor, because it may be the next replacement.
      */
-    public Optional<RaftPeer> successorInList(RaftPeer former) {
-        RaftPeer entry = listed.entry(MemberName.of(former));
-        return entry == null || entry.getAddress().equals(former.getAddress())
+    public Optional<RaftPeer> successorInList(JoinRequest request) {
+        RaftPeer former = request.peer();
+        RaftPeer entry = listed.entryOf(former);
+        boolean hasNewId = request.replaces() != null && !MemberName.of(former).equals(request.replaces());
+        return entry == null || hasNewId || entry.getAddress().equals(former.getAddress())
                 ? Optional.empty()
                 : GroupMembers.atAddressOf(entry, named(MemberName.of(entry))).stream()
                         .filter(member -> !member.equals(former))
@@ -202,11 +205,11 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
     /**
      * Nodes that the settings list as members, but that the group never had. {@code hasWritten} tells if a node has
      * written to the group's log, as every member does. A removed member may stay listed, and a new member need not be
-     * listed. Empty while this node is not a member itself.
+     * listed. Empty while {@code self} is not a member, because a joining node replays outdated configurations.
      */
-    public Set<NodeId> listedButNeverMembers(Predicate<NodeId> hasWritten) {
+    public Set<NodeId> listedButNeverMembers(NodeId self, Predicate<NodeId> hasWritten) {
         Set<NodeId> members = members();
-        return members.isEmpty()
+        return !members.contains(self)
                 ? Set.of()
                 : listed.ids().stream()
                         .filter(id -> named(new MemberName(id.toString())).isEmpty())

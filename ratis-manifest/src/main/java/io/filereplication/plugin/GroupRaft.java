@@ -145,6 +145,7 @@ final class GroupRaft {
                 settings.group(),
                 context.server()::started,
                 this::exclusion,
+                report::electionObstacle,
                 this::isJoining,
                 participation::isRemoved,
                 node.workerFailure,
@@ -198,6 +199,22 @@ final class GroupRaft {
 
     private Optional<Problem> exclusion() {
         return beside().flatMap(GroupBeside::problem).or(report::exclusion);
+    }
+
+    /** The problem of Ratis for a reader who does not see the rest of the status, which explains a missing leader. */
+    Optional<RaftHealth.Problem> explainedProblem() {
+        return ratis.problem().map(problem -> {
+            Problem details = problem.details();
+            if (details.code() != Problem.Code.NO_LEADER) {
+                return problem;
+            }
+            String sentence = details.sentence() + ". "
+                    + report.abstention()
+                            .map(Problem::sentence)
+                            .orElse("See the status of all members ('fr status', or members().nodes)");
+            return new RaftHealth.Problem(
+                    sentence, problem.needsRestart(), new Problem(details.code(), details.facts(), sentence));
+        });
     }
 
     /** A listener never forgets its leader, so a leader that has been silent for long does not count. */

@@ -9,6 +9,7 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.membership.JoinHandler;
 import io.filereplication.membership.LogIdentity;
 import io.filereplication.membership.RaftMembership;
+import io.filereplication.status.JoinRequest;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -49,18 +50,20 @@ record JoinTarget(
     }
 
     @Override
-    public void prove(RaftPeer outsider) throws IOException, InterruptedException {
+    public void prove(JoinRequest request) throws IOException, InterruptedException {
+        RaftPeer outsider = request.peer();
         NodeId id = RaftIds.nodeId(outsider);
         if (histories.isOther(id)) {
             throw new IOException(
                     id + " has the log of another history: move its Raft directory away, and start it again");
         }
-        Optional<RaftPeer> successor = membership.successorInList(outsider);
+        Optional<RaftPeer> successor = membership.successorInList(request);
         if (successor.isPresent()) {
             throw new IOException(id + " at " + outsider.getAddress() + " was replaced by "
                     + successor.get().getId()
                     + " at " + successor.get().getAddress() + ". Stop " + id
-                    + ", or empty its Raft directory and give it another name (node.peers)");
+                    + ". Before you use that machine again, even with an empty disk, give it another name (node.peers),"
+                    + " and empty its Raft directory");
         }
         membership.expect(outsider);
         try {

@@ -449,7 +449,7 @@ public final class ReplicatedGroup {
     public Optional<RaftHealth.Problem> raftProblem() {
         GroupRaft raft = parts.raft; // first, because the node's problem lasts until new parts have started
         return Optional.ofNullable(nodeProblem)
-                .or(raft.ratis::problem)
+                .or(raft::explainedProblem)
                 .or(() -> raft.health.diskProblem().filter(RaftHealth.Problem::needsRestart));
     }
 

@@ -207,7 +207,7 @@ public record LocalStatus(
         if (ofRaft.isPresent()) {
             problems.add(ofRaft.get().details());
         } else if (division != null && division.getInfo().getLeaderId() == null) {
-            problems.add(RaftHealth.noLeader("is known", division));
+            problems.add(raft.noLeader("is known", division));
         }
         problems.addAll(PrivateAccess.problems());
         return problems;

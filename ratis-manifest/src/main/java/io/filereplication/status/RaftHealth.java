@@ -47,6 +47,7 @@ public final class RaftHealth {
     private final AtomicReference<@Nullable Throwable> logFailure = new AtomicReference<>();
     private final AtomicLong leaderHeardNanos;
     private final Supplier<Optional<io.filereplication.Problem>> exclusion;
+    private final Supplier<Optional<String>> electionObstacle;
     private final BooleanSupplier isJoining;
     private final BooleanSupplier isRemoved;
     private final WorkerFailure workers;
@@ -54,6 +55,7 @@ public final class RaftHealth {
     /**
      * @param server returns null until the server runs
      * @param exclusion returns the reason why the group sends this node no entries, with the way out
+     * @param electionObstacle returns a known reason why no leader is elected
      * @param isJoining true while this node requests to be added to the group
      * @param isRemoved true if a member has confirmed that the group no longer contains this node
      */
@@ -61,6 +63,7 @@ public final class RaftHealth {
             RaftGroupId group,
             Supplier<@Nullable RaftServer> server,
             Supplier<Optional<io.filereplication.Problem>> exclusion,
+            Supplier<Optional<String>> electionObstacle,
             BooleanSupplier isJoining,
             BooleanSupplier isRemoved,
             WorkerFailure workers,
@@ -68,6 +71,7 @@ public final class RaftHealth {
         this.isRemoved = isRemoved;
         this.workers = workers;
         this.exclusion = exclusion;
+        this.electionObstacle = electionObstacle;
         this.isJoining = isJoining;
         this.group = group;
         this.server = server;
@@ -183,10 +187,12 @@ public final class RaftHealth {
                 Math.max(MAX_LEADERLESS.toMillis(), division.properties().minRpcTimeoutMs()));
     }
 
-    static io.filereplication.Problem noLeader(String when, RaftServer.Division division) {
+    io.filereplication.Problem noLeader(String when, RaftServer.Division division) {
         String advice = division.getRaftConf().getCurrentPeers().isEmpty()
                 ? "this node is not in a group yet. Unless it is joining by itself, add it on a member (changeMembers().add)"
-                : "check that a majority of the members is running, and that this node can reach them";
+                : electionObstacle
+                        .get()
+                        .orElse("check that a majority of the members is running, and that this node can reach them");
         return Code.NO_LEADER.problem("No leader " + when + ": " + advice);
     }
 

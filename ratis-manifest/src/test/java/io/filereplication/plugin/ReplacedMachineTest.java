@@ -194,6 +194,28 @@ class ReplacedMachineTest {
     }
 
     @Test
+    void afterTheLossOfTwoDisksEachNodeNamesTheCauseOfTheMissingLeader() throws Exception {
+        startAll();
+        loseDisk("n2");
+        loseDisk("n3");
+
+        start("n2");
+        start("n3");
+
+        awaitNoLeader("n1", "n2 and n3 do not vote", "'fr status'");
+        awaitNoLeader("n2", "this node does not vote yet", "recover a member that has its log");
+    }
+
+    private void awaitNoLeader(String name, String... words) {
+        await().atMost(BOUND)
+                .untilAsserted(() -> assertThat(running.get(name).group().raftProblem())
+                        .hasValueSatisfying(problem -> {
+                            assertThat(problem.details().code()).isEqualTo(Problem.Code.NO_LEADER);
+                            assertThat(problem.sentence()).contains(words);
+                        }));
+    }
+
+    @Test
     void aJoiningNodeThatListsOnlyItselfSaysWhyItWaits() throws Exception {
         list.keySet().retainAll(List.of("n1"));
 

@@ -61,6 +61,7 @@ class RaftHealthTest {
             RaftGroupId.randomId(),
             () -> server,
             Optional::empty,
+            Optional::empty,
             () -> false,
             () -> false,
             new WorkerFailure(),
