@@ -371,8 +371,8 @@ public record NodeSettings(
         }
         for (String id : peers.keySet()) {
             if (BLANK.matcher(id).find()) {
-                warnings.accept(NodeKeys.PEERS + " has the id <" + id + ">, which contains a space. Spring reads a"
-                        + " no-break space in a properties file as '\u00c2 ', which becomes a part of the next id: type the"
+                warnings.accept(NodeKeys.PEERS + " has the id <" + id + ">, which contains a space. In YAML, indent all"
+                        + " members equally. Spring reads a no-break space in a properties file as '\u00c2 ', which becomes a part of the next id: type the"
                         + " list again with plain spaces. If the group already has this id, it must stay as it is");
             }
         }

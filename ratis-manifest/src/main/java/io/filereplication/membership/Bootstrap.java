@@ -128,6 +128,16 @@ final class Bootstrap {
         if (!isListed) {
             return new Standing(Kind.ABSENT, null);
         }
+        for (NodeId listed : settings.listed()) {
+            // YAML appends an item that is indented too far to the previous one. An existing group keeps such an id.
+            if (listed.value().startsWith("- ")) {
+                return waiting(
+                        Code.AWAITING_GROUP,
+                        List.of(listed),
+                        "rejects the id '" + listed + "' for a new group, because it begins with the dash of a YAML"
+                                + " item: indent all members equally (node.peers), and restart this node");
+            }
+        }
         List<NodeId> different = others.stream()
                 .filter(member -> responses.containsKey(member) && listsOnlyOtherNodes(responses.get(member)))
                 .sorted()

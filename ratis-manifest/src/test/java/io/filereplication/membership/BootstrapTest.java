@@ -61,6 +61,26 @@ final class BootstrapTest {
         assertThat(standingBeside("n1-spare", true)).isEqualTo(Kind.ABSENT);
     }
 
+    @Test
+    void anIdWithTheDashOfAYamlItemStartsNoGroupButWorksInAnExistingOne() {
+        NodeId dashed = NodeId.of("- n2");
+        Bootstrap bootstrap = bootstrap(List.of(SELF, dashed), false, false, null);
+
+        Standing inNewGroup = bootstrap.decide(true);
+        bootstrap.add(
+                dashed,
+                MemberLog.newBuilder(dashed)
+                        .hasEntries(true)
+                        .history(HISTORY.toString())
+                        .members(Set.of(SELF, dashed))
+                        .hasLeader(true)
+                        .build());
+
+        assertThat(inNewGroup.kind()).isEqualTo(Kind.WAITING);
+        assertThat(inNewGroup.reason()).contains("'- n2'", "indent");
+        assertThat(bootstrap.decide(true)).isEqualTo(Standing.VOTING);
+    }
+
     private static Kind standingBeside(String member, boolean hasLeader) {
         Bootstrap bootstrap = bootstrap(true);
         NodeId witness = OTHERS.get(0);
