@@ -116,15 +116,20 @@ public final class GroupOverview {
         return Code.MEMBER_SILENT.problem(member + " does not answer: " + silent.get(member));
     }
 
-    /** The problem of a node that has not applied the due index. */
+    /** The problem of a node that has not applied the due index, unless the node is known to get no log entries. */
     public Optional<Problem> late(NodeStatus node) {
         long lag = lag(node);
-        return isStranger(node.id()) || node.appliedIndex() >= due || isExcluded(node)
+        boolean getsNoEntries = isExcluded(node) || reports(node, Code.REMOVED) || reports(node, Code.AWAITING_LEADER);
+        return isStranger(node.id()) || node.appliedIndex() >= due || getsNoEntries
                 ? Optional.empty()
                 : Optional.of(Code.MEMBER_BEHIND
                         .problem(node.id() + " is " + lag + (lag == 1 ? " log entry" : " log entries")
                                 + " behind and does not catch up: look at its log and its disks")
                         .with("entries", lag));
+    }
+
+    static boolean reports(NodeStatus node, Code code) {
+        return node.problemDetails().stream().anyMatch(problem -> problem.code() == code);
     }
 
     /** Returns true if nothing needs attention. */

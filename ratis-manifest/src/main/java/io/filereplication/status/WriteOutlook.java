@@ -17,8 +17,10 @@ import org.jspecify.annotations.Nullable;
  *     replied
  * @param failing the members that report that their writes fail
  * @param slow the voters whose reply is late, although their bytes arrive
+ * @param removed the nodes that replied, but that the group has removed
  */
-public record WriteOutlook(int voters, int answering, int working, List<NodeId> failing, int slow) {
+public record WriteOutlook(
+        int voters, int answering, int working, List<NodeId> failing, int slow, List<NodeId> removed) {
     /** Judges the replies of all members. */
     public static WriteOutlook of(GroupOverview group) {
         List<NodeStatus> nodes = group.nodes().values().stream()
@@ -44,15 +46,22 @@ public record WriteOutlook(int voters, int answering, int working, List<NodeId> 
                 .toList();
         long working = answering.stream()
                 .filter(node -> follows(node, leader) && group.late(node).isEmpty())
-                .filter(node -> node.problemDetails().stream()
-                        .noneMatch(each -> each.code() == Code.DISK_FAILS || each.code() == Code.LOG_UNWRITABLE))
+                .filter(node -> !GroupOverview.reports(node, Code.DISK_FAILS)
+                        && !GroupOverview.reports(node, Code.LOG_UNWRITABLE))
                 .count();
         List<NodeId> failing = nodes.stream()
                 .filter(node -> node.statistic(NodeHealth.WRITES_FAILING) > 0)
                 .map(NodeStatus::id)
                 .toList();
         long slow = voters.stream().filter(voter -> group.isSlow(voter.id())).count();
-        return new WriteOutlook(voters.size(), answering.size(), (int) working, failing, (int) slow);
+        List<NodeId> removed = nodes.stream()
+                .filter(node -> GroupOverview.reports(node, Code.REMOVED))
+                .map(NodeStatus::id)
+                .filter(id -> leader != null
+                        && leader.members().stream()
+                                .noneMatch(member -> member.id().equals(id)))
+                .toList();
+        return new WriteOutlook(voters.size(), answering.size(), (int) working, failing, (int) slow, removed);
     }
 
     private static boolean follows(NodeStatus node, @Nullable NodeStatus leader) {
@@ -85,6 +94,9 @@ public record WriteOutlook(int voters, int answering, int working, List<NodeId> 
 
     /** For example "writable; tolerates 1 voter failure". */
     public String sentence() {
+        if (goesOn() && !removed.isEmpty()) {
+            return removed.get(0) + " was removed, so only the other nodes accept writes";
+        }
         if (goesOn()) {
             int spare = spareVoters();
             return "writable; tolerates " + (spare == 0 ? "no" : spare) + " voter failure" + (spare > 1 ? "s" : "");

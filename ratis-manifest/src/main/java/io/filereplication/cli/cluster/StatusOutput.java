@@ -15,6 +15,7 @@ import io.filereplication.status.NodeStatus;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.status.WriteOutlook;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
@@ -104,9 +105,9 @@ public record StatusOutput(
         }
         lines.addAll(table.lines());
         group.silent().keySet().forEach(id -> lines.add(group.silence(id).toString()));
+        lines.addAll(problemLines());
         group.nodes().forEach((id, node) -> {
             group.late(node).ifPresent(late -> lines.add(late.toString()));
-            problems(node).forEach(problem -> lines.add(id + ": " + problem));
             node.failures()
                     .forEach(failure ->
                             lines.add(id + " cannot get " + failure.version().path() + " (" + failure.attempts()
@@ -118,6 +119,20 @@ public record StatusOutput(
                             + Amounts.size(transfer.sizeBytes())));
         });
         return lines.stream().map(Paths::printable).toList();
+    }
+
+    /** Members with the same problem share a line. The lack of a leader comes last, because other problems cause it. */
+    private List<String> problemLines() {
+        Map<Problem, List<String>> reporters = new LinkedHashMap<>();
+        group.nodes()
+                .forEach((id, node) -> problems(node)
+                        .forEach(problem -> reporters
+                                .computeIfAbsent(problem, unused -> new ArrayList<>())
+                                .add(id.value())));
+        return reporters.entrySet().stream()
+                .sorted(Comparator.comparing(entry -> entry.getKey().code() == Problem.Code.NO_LEADER))
+                .map(entry -> String.join(", ", entry.getValue()) + ": " + entry.getKey())
+                .toList();
     }
 
     private static Stream<Problem> problems(NodeStatus node) {

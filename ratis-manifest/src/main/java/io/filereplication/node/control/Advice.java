@@ -30,6 +30,7 @@ public final class Advice {
                 .replace("(changeMembers().remove)", "('fr member remove')")
                 .replace("(changeMembers().force().remove)", "('fr member remove --force')")
                 .replace("(changeMembers)", "('fr member add' or 'fr member remove')")
+                .replace("recover a member that has its log", "recover a member that has its log ('fr member recover')")
                 .replace("(runCatchUp)", "('fr catch-up')")
                 .replace("acceptManifestAsync", "'fr verify --accept'");
     }
@@ -47,7 +48,7 @@ public final class Advice {
                 ". To start a listener, use --role listener; to add one, use 'fr member add --listener'";
             case LOG_LOST -> newId;
             case LOG_DAMAGED -> newId + ". To recover this node, use 'fr member recover'";
-            case LOG_ROLLED_BACK, AWAITING_LEADER -> ". If the quorum is lost, use 'fr member recover'";
+            case LOG_ROLLED_BACK -> ". If the quorum is lost, use 'fr member recover'";
             case RECOVERY_INTERRUPTED -> ". To recover it again, repeat the command with --force";
             case COPIES_MISSING -> ". Allow more time with --wait, or force the change with --force";
             default -> "";

@@ -122,7 +122,7 @@ record StatusPage(
 
     private State stateOfWrites() {
         WriteOutlook writes = WriteOutlook.of(group());
-        if (!writes.goesOn()) {
+        if (!writes.goesOn() || !writes.removed().isEmpty()) {
             return State.PROBLEM;
         }
         return writes.spareVoters() == 0 && writes.working() < writes.voters() ? State.BEHIND : State.READY;

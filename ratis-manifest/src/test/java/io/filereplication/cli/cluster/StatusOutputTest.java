@@ -73,6 +73,58 @@ class StatusOutputTest {
         assertThat(after.group().isHealthy()).isFalse();
     }
 
+    /** Ratis keeps the leader's id in a group that it has closed. */
+    @Test
+    void aRemovedNodeBeginsWithItsRemoval() {
+        NodeStatus leader = with(status("n1", 100, "n1", "n1"), NodeStatus.Role.LEADER);
+        NodeStatus removed =
+                with(status("n2", 26, "n1", "n1", "n2"), NodeStatus.Role.UNKNOWN, Code.REMOVED.problem("Removed"));
+
+        List<String> lines = StatusOutput.of(List.of(member(leader), member(removed)), 90)
+                .titled("sales", "", true)
+                .lines(false);
+
+        assertThat(lines.get(0)).isEqualTo("Group sales: n2 was removed, so only the other nodes accept writes");
+        assertThat(lines).filteredOn(line -> line.endsWith("]")).containsExactly("n2: Removed [removed]");
+    }
+
+    @Test
+    void withTwoLostDisksTheCauseComesFirstAndItsAdviceOnce() {
+        Problem noLeader = Code.NO_LEADER.problem("No leader");
+        Problem waits = Code.AWAITING_LEADER.problem("If the quorum is lost, recover a member that has its log");
+        List<MemberProto> replies = List.of(
+                member(with(status("n1", 100, null), NodeStatus.Role.FOLLOWER, noLeader)),
+                member(with(status("n2", -1, null), NodeStatus.Role.FOLLOWER, waits, noLeader)),
+                member(with(status("n3", -1, null), NodeStatus.Role.FOLLOWER, waits, noLeader)));
+
+        assertThat(StatusOutput.of(replies, 100).lines(false))
+                .filteredOn(line -> line.endsWith("]"))
+                .containsExactly(
+                        "n2, n3: If the quorum is lost, recover a member that has its log ('fr member recover') [awaiting_leader]",
+                        "n1, n2, n3: No leader [no_leader]");
+    }
+
+    private static NodeStatus with(NodeStatus node, NodeStatus.Role role, Problem... problems) {
+        return new NodeStatus(
+                node.id(),
+                role,
+                node.leader(),
+                node.term(),
+                node.committedIndex(),
+                node.appliedIndex(),
+                0,
+                0,
+                true,
+                true,
+                node.caughtUpIndex(),
+                node.members(),
+                Stream.of(problems).map(Problem::sentence).toList(),
+                List.of(),
+                Map.of(),
+                null,
+                List.of(problems));
+    }
+
     @Test
     void aProblemIsShownWithItsCodeAndTheCommandsForIt() {
         Problem lost = Code.LOG_LOST.problem("Lost").with("node", "n1");
