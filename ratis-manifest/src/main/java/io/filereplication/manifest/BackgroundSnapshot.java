@@ -63,6 +63,7 @@ final class BackgroundSnapshot implements AutoCloseable {
     private volatile int failed;
 
     private volatile long failedAt;
+    private volatile boolean hasEnded;
     private volatile @Nullable Future<?> running;
     private volatile @Nullable Writing current;
 
@@ -122,7 +123,7 @@ final class BackgroundSnapshot implements AutoCloseable {
     /** Begins a snapshot if none is being written and the manifest is ahead of the newest one. Never waits. */
     void begin(Manifest manifest, long term) {
         Future<?> before = running;
-        if ((before == null || before.isDone()) && manifest.appliedIndex() > newest) {
+        if (!hasEnded && (before == null || before.isDone()) && manifest.appliedIndex() > newest) {
             Writing last = current;
             if (last != null) {
                 // The last snapshot was abandoned, but its thread has not noticed yet. After the close it writes no
@@ -219,6 +220,9 @@ final class BackgroundSnapshot implements AutoCloseable {
                             snapshot.index(),
                             TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - began));
             written.accept(snapshot.index());
+        } catch (CancellationException e) {
+            hasEnded = true;
+            log.get().info(LOG, "writes no more snapshots, so the next start replays the latest log entries");
         } catch (InterruptedIOException | ClosedByInterruptException e) {
             log.get().info(LOG, "the snapshot at log index {} was cancelled", snapshot.index());
         } catch (IOException | RuntimeException e) {
@@ -240,6 +244,11 @@ final class BackgroundSnapshot implements AutoCloseable {
     /** Index of the durable snapshot before the newest one, or -1. */
     long olderIndex() {
         return older;
+    }
+
+    /** Returns true after the task of {@link Manifest#beforeSnapshots} has cancelled a snapshot. */
+    boolean hasEnded() {
+        return hasEnded;
     }
 
     long failures() {

@@ -472,7 +472,11 @@ public final class Manifest implements ManifestView {
         return new ManifestSnapshot(target, target.beginCut(), group, beforeSnapshots);
     }
 
-    /** Runs {@code task} before each snapshot is written, on the writing thread. Internal: not for applications. */
+    /**
+     * Runs {@code task} before each snapshot is written, on the writing thread. If it throws
+     * {@link java.util.concurrent.CancellationException}, a {@link ManifestStateMachine} writes no more snapshots.
+     * Internal: not for applications.
+     */
     @Internal
     public void beforeSnapshots(Runnable task) {
         beforeSnapshots = task;

@@ -526,7 +526,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
             throw new InterruptedIOException("The server is closing");
         }
         long taken = snapshots.newestIndex();
-        if (taken < 0) {
+        if (taken < 0 && !snapshots.hasEnded()) {
             snapshots.later(this::replyWithFirstSnapshot);
             throw new IOException(
                     "There is no snapshot yet: the first one is still being written, or it failed. Try again");

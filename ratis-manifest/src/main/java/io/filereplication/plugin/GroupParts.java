@@ -38,10 +38,13 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CancellationException;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Creates the parts of one group on one node, and closes them in the opposite order. Each layer uses those before it:
@@ -51,6 +54,7 @@ import org.jspecify.annotations.Nullable;
  * while it starts. {@link GroupLifecycle} starts the parts that need the server.
  */
 final class GroupParts implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(GroupParts.class);
     private static final int JOURNAL_PAGE_FILES = 1_000;
 
     final GroupContext context;
@@ -241,7 +245,7 @@ final class GroupParts implements AutoCloseable {
     /** Subscribes the parts to the events of the parts that were created before them. */
     private void subscribe() {
         manifest.addListener(files.puller);
-        manifest.beforeSnapshots(store::recordLosses);
+        manifest.beforeSnapshots(this::beforeSnapshot);
         // A leader acknowledges its entries to nobody, so only applying them reports their arrival.
         manifest.addListener(raft.participation);
         if (stateMachine != null) {
@@ -264,6 +268,21 @@ final class GroupParts implements AutoCloseable {
         unused = raft.writer
                 .opened()
                 .thenComposeAsync(opened -> raft.writer.awaitCurrent(), files.clientScheduler::executeSoon);
+    }
+
+    /**
+     * A start does not replay the entries that a snapshot covers, so their losses must be in the journal first. The
+     * server still applies entries after the store has closed.
+     */
+    private void beforeSnapshot() {
+        if (store.recordLosses()) {
+            return;
+        }
+        if (stateMachine != null) {
+            throw new CancellationException("The files of " + this + " are closed");
+        }
+        // An exception could fail the application's own snapshot.
+        context.log().warn(LOG, "cannot record deleted files; after a restart, they may not be restorable here");
     }
 
     /** An application's server may exchange the directory until now, so its owner is not checked earlier. */

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.RandomAccessFile;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
@@ -156,6 +157,21 @@ class BackgroundSnapshotTest {
         now.addAndGet(BackgroundSnapshot.FIRST_PAUSE.toNanos());
         writeIfDue(1);
         assertThat(snapshots.newestIndex()).isEqualTo(manifest.appliedIndex());
+    }
+
+    @Test
+    void aCancelledSnapshotIsNoFailureAndIsTheLast() throws Exception {
+        AtomicLong attempts = new AtomicLong();
+        manifest.beforeSnapshots(() -> {
+            attempts.incrementAndGet();
+            throw new CancellationException();
+        });
+        writeIfDue(1);
+        writeIfDue(1);
+
+        assertThat(snapshots.failures()).isZero();
+        assertThat(attempts).hasValue(1);
+        assertThat(snapshots.files().directory()).isEmptyDirectory();
     }
 
     @Test

@@ -230,8 +230,8 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public void recordLosses() {
-        files.recordLosses();
+    public boolean recordLosses() {
+        return files.recordLosses();
     }
 
     @Override

@@ -54,8 +54,11 @@ public interface PullStore extends StoreQueries, FileSource {
     /**
      * Writes the decisions of {@link #deregistered} to the journal now instead of in the background. Call this before
      * taking a snapshot, because a restart does not replay the log entries that the snapshot covers.
+     *
+     * @return false if the store has closed with decisions that it has not written. A failure of the disk is only
+     *     logged
      */
-    void recordLosses();
+    boolean recordLosses();
 
     // Checking the files at their paths.
 

@@ -106,6 +106,9 @@ public final class Store implements LocalFiles {
      */
     private final Set<String> publishedWhileDistrusted = ConcurrentHashMap.newKeySet();
 
+    /** Guarded by {@link #switching}. */
+    private boolean isClosed;
+
     private Store(StoreParts parts, int maxPuts) {
         this.parts = parts;
         this.self = parts.host().self();
@@ -616,20 +619,25 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public void recordLosses() {
+    public boolean recordLosses() {
         isLossRecordScheduled.set(false);
         if (!journal.hasUnwritten()) {
-            return;
+            return true;
         }
         try {
-            parts.runBetweenSwitches(() -> {
+            return parts.betweenSwitches(() -> {
                 if (journal.hasUnwritten()) { // the switch that held the lock may have written the losses
+                    if (isClosed) {
+                        return false;
+                    }
                     kept.sync();
                     journal.write(JournalRecord.ofSwitch(parts.now(), manifest.appliedIndex(), List.of(), List.of()));
                 }
+                return true;
             });
         } catch (StorageException e) {
             log.failure(LOG, "cannot record deleted files; after a restart, they may not be restorable here", e);
+            return true;
         }
     }
 
@@ -865,6 +873,7 @@ public final class Store implements LocalFiles {
                     "cannot write the last corrections to the journal; the next start repeats the steps that failed",
                     e);
         } finally {
+            isClosed = true;
             journal.close();
             // Threads that wait for the lock will find the disk closed and will not open the journal again.
             disk.close();

@@ -439,6 +439,18 @@ final class ClaimsTest {
     }
 
     @Test
+    void aClosedStoreReportsLossesThatItCannotRecord() throws Exception {
+        hold(FIRST, ONE);
+        apply(FIRST);
+        store.close();
+        assertThat(store.recordLosses()).isTrue();
+
+        apply(SECOND);
+
+        assertThat(store.recordLosses()).isFalse();
+    }
+
+    @Test
     void anUnpublishedFileMustBeHashedAgainAfterItsAttributesChange() throws Exception {
         apply(FIRST);
         hold(FIRST, ONE);
