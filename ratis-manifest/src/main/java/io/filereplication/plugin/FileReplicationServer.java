@@ -360,6 +360,7 @@ public final class FileReplicationServer implements AutoCloseable {
             return new FileReplicationServer(new OwnedServer(
                     self.toString(),
                     self,
+                    home,
                     settings,
                     parameters,
                     builder,

@@ -60,7 +60,15 @@ record NodePlan(
         RaftServer.Builder server = RaftServer.newBuilder()
                 .setGroup(enrollment.groupOfServer())
                 .setOption(RaftStorage.StartupOption.RECOVER);
-        return new OwnedServer(self + "@" + group, self, settings, parameters, plugin, server, /* groups= */ null);
+        return new OwnedServer(
+                self + "@" + group,
+                self,
+                files.storageRoot(),
+                settings,
+                parameters,
+                plugin,
+                server,
+                /* groups= */ null);
     }
 
     /**

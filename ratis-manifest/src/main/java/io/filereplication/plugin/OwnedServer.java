@@ -2,7 +2,9 @@ package io.filereplication.plugin;
 
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
+import io.filereplication.setup.FullDisk;
 import io.filereplication.setup.LocalServer;
+import io.filereplication.setup.RaftDirectories;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.CacheEvictionFix;
@@ -10,6 +12,7 @@ import io.filereplication.workaround.UnstartedServerFix;
 import java.io.IOException;
 import java.net.BindException;
 import java.nio.channels.UnresolvedAddressException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -49,6 +52,7 @@ final class OwnedServer {
     final FileReplicationPlugin plugin;
     final RaftServer server;
     private final String name;
+    private final List<Path> directories;
     /** Null for a node, which has no application. */
     final @Nullable ApplicationGroups application;
 
@@ -61,11 +65,13 @@ final class OwnedServer {
      * Builds the plugin and then the server, with the same id, properties and parameters.
      *
      * @param name the prefix of log lines
+     * @param home the storage root, or the directory above the storage roots
      * @param groups opens the application's groups; null for a node
      */
     OwnedServer(
             String name,
             RaftPeerId id,
+            Path home,
             RaftProperties properties,
             Parameters parameters,
             FileReplicationPlugin.Builder files,
@@ -73,6 +79,8 @@ final class OwnedServer {
             @Nullable CheckedFunction<FileReplicationPlugin, ApplicationGroups, IOException> groups)
             throws IOException {
         this.name = name;
+        this.directories = Stream.concat(Stream.of(home), RaftDirectories.of(properties).stream())
+                .toList();
         Parameters own = ownParameters(parameters);
         try {
             plugin = files.setServerId(id)
@@ -80,14 +88,17 @@ final class OwnedServer {
                     .setParameters(own)
                     .build();
         } catch (StorageException e) {
-            throw new IOException(e.getMessage(), e);
+            throw FullDisk.explain(new IOException(e.getMessage(), e), directories);
         }
         try {
             raft.setServerId(id).setProperties(properties).setParameters(own);
             application = groups == null ? null : groups.apply(plugin);
             raft.setStateMachineRegistry(application == null ? plugin.registry() : plugin.registry(application));
             server = raft.build();
-        } catch (IOException | RuntimeException | Error e) {
+        } catch (IOException e) {
+            plugin.close();
+            throw FullDisk.explain(e, directories);
+        } catch (RuntimeException | Error e) {
             plugin.close();
             throw e;
         }
@@ -164,6 +175,8 @@ final class OwnedServer {
             plugin.start(server);
             after.run();
             hasFailed = false;
+        } catch (IOException e) {
+            throw FullDisk.explain(e, directories);
         } finally {
             // In this order, so that a second start sees the failure, and the close does not wait for this start.
             boolean mustClose = hasFailed && isClosing.compareAndSet(false, true);

@@ -128,6 +128,41 @@ final class TrashTest {
                 .toList();
     }
 
+    /** The runbook allows this on a full disk. The deletion may be interrupted after any of the four names. */
+    @ParameterizedTest
+    @ValueSource(strings = {"list", "file", "list file directory", "list file directory trash"})
+    void deletingTheTrashOfAStoppedNodeLosesNoOtherFile(String deleted) throws Exception {
+        FileEntry old = putAndDelete("old", SMALL);
+        runCollection();
+        FileEntry published = put("published", SMALL);
+        putAndDelete("waiting", SMALL);
+        FileEntry promised = entry("promised", SMALL, fixture.now);
+        store.keep(List.of(StoreFixture.receive(store, promised, SMALL)));
+        assertThat(store.promise(List.of(promised), PullStore.Evidence.VERIFIED_FOR_PUT))
+                .allMatch(PromiseResult::isPromised);
+        store.close();
+        disk = disk.kill();
+
+        String directory = Names.TRASH + "/1";
+        for (String name : deleted.split(" ", -1)) {
+            String place = switch (name) {
+                case "list" -> directory + "/list";
+                case "file" -> directory + "/" + Names.of(old);
+                case "directory" -> directory;
+                default -> Names.TRASH;
+            };
+            assertThat(disk.delete(place)).as(place).isTrue();
+        }
+        restart();
+
+        assertThat(StoreFixture.served(store, published)).isEqualTo(SMALL);
+        assertThat(disk.bytes(Names.inKept(Names.of(promised)))).isEqualTo(SMALL);
+        assertThat(listed()).containsExactly("waiting");
+        FileEntry later = putAndDelete("later", SMALL);
+        runCollection();
+        assertThat(store.parts.trash().has(later)).isTrue();
+    }
+
     @Test
     void afterARestartAFailedPutIsNotMistakenForAnIdenticalFileInTheTrash() throws Exception {
         putAndDelete("a", SMALL);

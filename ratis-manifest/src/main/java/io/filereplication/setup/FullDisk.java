@@ -1,0 +1,41 @@
+package io.filereplication.setup;
+
+import io.filereplication.disk.Names;
+import io.filereplication.log.Reasons;
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+
+/** Explains a start that has failed on a full disk, because Ratis names neither the directory nor a way out. */
+public final class FullDisk {
+    /** Only this text reveals exhausted inodes and quotas. It depends on the locale, so the free space counts too. */
+    private static final Pattern SHORTAGE = Pattern.compile("No space left|quota exceeded");
+
+    private FullDisk() {}
+
+    /** Returns {@code failure} itself unless the disk of one of the server's {@code directories} is full. Blocks. */
+    public static IOException explain(IOException failure, List<Path> directories) {
+        List<File> existing = directories.stream()
+                .map(directory -> directory.toAbsolutePath().toFile())
+                .filter(directory -> directory.getTotalSpace() > 0)
+                .distinct()
+                .toList();
+        boolean isFull = SHORTAGE.matcher(Reasons.ofRoot(failure)).find()
+                || (Reasons.root(failure).getClass() == IOException.class
+                        && existing.stream().anyMatch(directory -> directory.getUsableSpace() == 0));
+        if (!isFull) {
+            return failure;
+        }
+        String space = existing.stream()
+                .map(directory -> directory + " has " + directory.getUsableSpace() + " bytes free. ")
+                .collect(Collectors.joining());
+        return new IOException(
+                "This node cannot start, because a disk is full (" + Reasons.of(failure) + "). " + space
+                        + "Enlarge the disk, or delete the files of other programs. You can also delete " + Names.TRASH
+                        + " in the storage root while this node is stopped, but nothing else there",
+                failure);
+    }
+}
