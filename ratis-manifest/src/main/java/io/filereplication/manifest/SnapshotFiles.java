@@ -257,6 +257,13 @@ final class SnapshotFiles implements StateMachineStorage {
 
     /** Writes {@code snapshot} durably. */
     void write(ManifestSnapshot snapshot, long term) throws IOException {
+        if (newestFirst.isEmpty()) {
+            // Another program may have deleted the empty directory. An earlier attempt may have failed in the sync.
+            if (!Files.isDirectory(directory())) {
+                Files.createDirectory(directory());
+            }
+            disk.sync(directory().resolveSibling(""));
+        }
         checkFreeSpace();
         Path target = directory().resolve("snapshot." + term + "_" + snapshot.index());
         disk.replace(target, UNFINISHED, snapshot::writeTo);

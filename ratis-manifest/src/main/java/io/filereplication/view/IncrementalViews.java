@@ -283,7 +283,8 @@ public final class IncrementalViews implements ViewFollowers.Source {
         Tree tree = trees.remove(unused);
         Path place = unused;
         try {
-            if (tree != null && spares().size() < MAX_SPARES) {
+            // An empty spare would save nothing, and another program may delete empty directories.
+            if (tree != null && !links.isEmpty() && spares().size() < MAX_SPARES) {
                 place = PrivateViews.isSpare(unused) ? unused : Files.move(unused, PrivateViews.spareOf(unused));
                 update(place, tree, Set.of());
                 trees.put(place, tree);

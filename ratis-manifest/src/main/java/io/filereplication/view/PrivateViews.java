@@ -102,8 +102,14 @@ final class PrivateViews {
             return;
         }
         createWithParents(above, creator);
+        createIfMissing(directory, creator);
+    }
+
+    static void createIfMissing(Path directory, ViewFollowers.Creator creator) throws StorageException {
         try {
-            creator.create(directory);
+            if (!Files.isDirectory(directory)) {
+                creator.create(directory);
+            }
         } catch (StorageException e) {
             // Another caller may have been faster.
             if (!Files.isDirectory(directory)) {

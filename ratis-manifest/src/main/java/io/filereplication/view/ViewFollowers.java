@@ -543,12 +543,28 @@ public final class ViewFollowers implements ManifestListener {
 
         @Override
         public Lease acquire(Duration timeout) throws StorageException, InterruptedException {
-            return leases.acquire(timeout);
+            return withDirectories(leases.acquire(timeout));
         }
 
         @Override
         public Lease acquireCurrent(Duration timeout) throws StorageException, InterruptedException {
-            return leases.acquireCurrent(timeout);
+            return withDirectories(leases.acquireCurrent(timeout));
+        }
+
+        /** Creates the directories of an empty view again, in case another program has deleted them. */
+        private Lease withDirectories(Lease lease) throws StorageException {
+            try {
+                if (lease.view().files().isEmpty()) {
+                    PrivateViews.createIfMissing(lease.directory(), creator);
+                    for (String name : PendingView.directoriesOf(prefix)) {
+                        PrivateViews.createIfMissing(lease.directory().resolve(name), creator);
+                    }
+                }
+                return lease;
+            } catch (StorageException e) {
+                lease.close();
+                throw e;
+            }
         }
 
         @Override

@@ -4,6 +4,7 @@ import static io.filereplication.manifest.ManifestFixture.put;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.RandomAccessFile;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.CancellationException;
@@ -172,6 +173,15 @@ class BackgroundSnapshotTest {
         assertThat(snapshots.failures()).isZero();
         assertThat(attempts).hasValue(1);
         assertThat(snapshots.files().directory()).isEmptyDirectory();
+    }
+
+    @Test
+    void theFirstSnapshotIsWrittenAfterItsEmptyDirectoryWasDeleted() throws Exception {
+        Files.delete(snapshots.files().directory());
+
+        writeIfDue(1);
+
+        assertThat(snapshots.newestIndex()).isEqualTo(manifest.appliedIndex());
     }
 
     @Test

@@ -182,6 +182,20 @@ class IncrementalViewsTest {
     }
 
     @Test
+    void anEmptyViewIsServedAndReplacedAfterAnotherProgramHasDeletedIt() throws Exception {
+        change(List.of("db/old/a", "db/old/b"), Map.of());
+        Trees.walk(directory, file -> {}, below -> {
+            boolean unused = below.toFile().delete(); // only if it is empty
+        });
+
+        try (Lease lease = views.acquire(Duration.ZERO)) {
+            assertThat(lease.directory().resolve("db")).isEmptyDirectory();
+        }
+        put("db/c", "c");
+        assertThat(assertCurrent().files()).hasSize(1);
+    }
+
+    @Test
     void aViewWaitsForTheRegistrationOfFilesThatWereRenamedOverRegisteredOnes(@TempDir Path other) throws Exception {
         node.time.advance(Duration.ofMinutes(3)); // the old files lose their second names
         Path view = other.resolve("view");

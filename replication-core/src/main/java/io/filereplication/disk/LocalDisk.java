@@ -38,6 +38,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.StampedLock;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
@@ -50,6 +51,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A lock protects the root from a second process. If the disk is unmounted, all calls fail instead of reporting
  * missing files or writing to the wrong disk.
+ *
+ * <p>Cleanup jobs delete empty directories, so a call that misses a {@linkplain Names#PERMANENT permanent} one creates
+ * it again. The root and {@link Names#OWN} contain the lock, so they are never empty, and never created again.
  */
 public final class LocalDisk implements Disk {
     /**
@@ -94,6 +98,9 @@ public final class LocalDisk implements Disk {
     private final AtomicBoolean hasGrantFailed = new AtomicBoolean();
     private final List<StampedLock> namingLocks =
             Stream.generate(StampedLock::new).limit(NAMING_LOCKS).toList();
+    /** The calls of {@link #recreate} that are running or have failed. Their directories may not be durable. */
+    private final AtomicInteger unsyncedDirectories = new AtomicInteger();
+
     private volatile boolean closed;
 
     private LocalDisk(
@@ -403,7 +410,7 @@ public final class LocalDisk implements Disk {
     private void tryName(String segment) throws StorageException {
         Path trial = place(Names.DIGESTS).resolve(segment);
         try {
-            Files.write(trial, new byte[0]);
+            inDirectory(Names.DIGESTS, () -> Files.write(trial, new byte[0]));
             Files.delete(trial);
         } catch (IOException | InvalidPathException e) {
             throw new StorageException(
@@ -519,19 +526,45 @@ public final class LocalDisk implements Disk {
         return namingLocks.get(Math.floorMod(name.hashCode(), NAMING_LOCKS));
     }
 
-    private interface Naming {
-        Path run() throws IOException;
+    private interface Call<T> {
+        T run() throws IOException;
+    }
+
+    /** Runs a system call that needs {@code directory}, and repeats it once if a permanent directory was missing. */
+    private <T> T inDirectory(String directory, Call<T> call) throws IOException, StorageException {
+        try {
+            return call.run();
+        } catch (NoSuchFileException e) {
+            if (!Names.PERMANENT.contains(directory)) {
+                throw e;
+            }
+            if (isFree(directory)) { // another thread may have been faster
+                recreate(directory);
+            }
+            return call.run();
+        }
+    }
+
+    private void recreate(String directory) throws IOException, StorageException {
+        requireOpen();
+        requireRoot();
+        unsyncedDirectories.incrementAndGet();
+        makeDirectory(directory);
+        sync(Names.OWN);
+        unsyncedDirectories.decrementAndGet();
     }
 
     /** Runs a system call that gives {@code name} to an existing file; see {@link #read}. */
-    private void giveName(String name, Naming call) throws IOException {
+    private void giveName(String name, Call<Path> call) throws IOException, StorageException {
         StampedLock naming = namingLock(name);
-        long held = naming.writeLock();
-        try {
-            call.run();
-        } finally {
-            naming.unlockWrite(held);
-        }
+        inDirectory(Names.directoryOf(name), () -> {
+            long held = naming.writeLock();
+            try {
+                return call.run();
+            } finally {
+                naming.unlockWrite(held);
+            }
+        });
     }
 
     private @Nullable Reader openAndStat(Path path) throws StorageException {
@@ -565,7 +598,8 @@ public final class LocalDisk implements Disk {
         requireRoot();
         try {
             requireOpen();
-            return new LocalWriter(name, path, FileChannel.open(path, CREATING), 0);
+            FileChannel channel = inDirectory(Names.directoryOf(name), () -> FileChannel.open(path, CREATING));
+            return new LocalWriter(name, path, channel, 0);
         } catch (FileAlreadyExistsException e) {
             return writeAgain(name, path);
         } catch (IOException e) {
@@ -704,7 +738,7 @@ public final class LocalDisk implements Disk {
     @Override
     public void makeDirectory(String name) throws StorageException {
         try {
-            Files.createDirectory(place(name));
+            inDirectory(Names.directoryOf(name), () -> Files.createDirectory(place(name)));
         } catch (FileAlreadyExistsException e) {
             if (!Files.isDirectory(place(name), LinkOption.NOFOLLOW_LINKS)) {
                 throw failed("make the directory " + name, e, 0);
@@ -729,10 +763,15 @@ public final class LocalDisk implements Disk {
 
     /** Uses a separate channel that an interrupt does not close. Otherwise an fsync error could get lost. */
     private void sync(String name, boolean withTimes) throws StorageException {
-        try (AsynchronousFileChannel channel = AsynchronousFileChannel.open(place(name), StandardOpenOption.READ)) {
+        try (AsynchronousFileChannel channel =
+                inDirectory(name, () -> AsynchronousFileChannel.open(place(name), StandardOpenOption.READ))) {
             channel.force(withTimes);
         } catch (IOException e) {
             throw failed("fsync " + name, e, 0);
+        }
+        // The names in a directory are durable only if the directory is, which another thread may just have created.
+        if (unsyncedDirectories.get() > 0 && Names.PERMANENT.contains(name)) {
+            sync(Names.OWN);
         }
     }
 

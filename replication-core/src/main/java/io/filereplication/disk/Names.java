@@ -6,6 +6,7 @@ import io.filereplication.Sha256;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Set;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -16,6 +17,10 @@ public final class Names {
     public static final String KEPT = OWN + "/kept";
     public static final String TRASH = OWN + "/trash";
     public static final String DIGESTS = OWN + "/digests";
+    public static final String SNAPSHOT_FILES = OWN + "/files";
+    public static final String SNAPSHOT_LISTS = OWN + "/lists";
+    /** The directories that a store expects even while they are empty. */
+    static final Set<String> PERMANENT = Set.of(PARTIAL, KEPT, TRASH, DIGESTS, SNAPSHOT_FILES, SNAPSHOT_LISTS);
     /** Prefix of the registered files that stand for the buckets and folders of S3. */
     public static final String S3_MARKERS = ".s3-markers/";
     /**

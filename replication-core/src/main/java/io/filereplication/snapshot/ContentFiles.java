@@ -47,7 +47,7 @@ import org.slf4j.LoggerFactory;
  * <p>Thread-safe. Methods marked "From memory" do no I/O.
  */
 final class ContentFiles {
-    static final String DIRECTORY = Names.OWN + "/files";
+    static final String DIRECTORY = Names.SNAPSHOT_FILES;
     /** Prefix of links in {@code partial/} to files that are not hashed yet. */
     static final String LINK = "own-";
 

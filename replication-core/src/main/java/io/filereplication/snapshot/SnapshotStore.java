@@ -82,7 +82,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     private static final int READ_BYTES = 1 << 20;
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotStore.class);
 
-    private static final String LISTS = Names.OWN + "/lists";
+    private static final String LISTS = Names.SNAPSHOT_LISTS;
     private static final String HISTORY = Names.OWN + "/history";
 
     /** The files and directories of a store, relative to its directory. */

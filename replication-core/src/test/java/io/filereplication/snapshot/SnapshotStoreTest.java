@@ -23,6 +23,7 @@ import io.filereplication.snapshot.SnapshotStore.OwnFile;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.ManualScheduler;
 import java.nio.ByteBuffer;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -30,6 +31,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** Snapshots of this node's state machine and of others, on a disk in memory. */
 final class SnapshotStoreTest {
@@ -94,6 +96,21 @@ final class SnapshotStoreTest {
         PartialFile file = store.receive(entry(content));
         file.append(ByteBuffer.wrap(content));
         store.finish(file, digests(content));
+    }
+
+    @Test
+    void aSnapshotIsAddedAfterAnotherProgramHasDeletedTheEmptyDirectories(@TempDir Path root) throws Exception {
+        Path file = Files.writeString(root.resolve("state"), "x");
+        NodeLog log = NodeLog.of(PEER, null, scheduler);
+        try (SnapshotStore real = SnapshotStore.open(root, scheduler, () -> Instant.EPOCH, log)) {
+            for (String name : SnapshotStore.NAMES) {
+                Files.deleteIfExists(root.resolve(name));
+            }
+
+            real.add(id(10), List.of(new OwnFile("state", file, null)));
+
+            assertThat(real.offered(PEER, null)).hasSize(1);
+        }
     }
 
     @Test
