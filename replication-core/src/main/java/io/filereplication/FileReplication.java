@@ -178,7 +178,7 @@ public interface FileReplication {
 
     /**
      * Opens this node's copy of {@code path} for reading. The open file keeps showing the same version until it is
-     * closed.
+     * closed. The file may not have its path below the storage root yet; see {@link #link} and {@link #awaitLocal}.
      *
      * @throws FileNotRegisteredException if the manifest has no such file
      * @throws FileNotLocalException if this node does not have the bytes yet
@@ -200,6 +200,25 @@ public interface FileReplication {
             file.close();
         }
         throw new FileNotLocalException(entry.version(), "it was replaced or deleted");
+    }
+
+    /**
+     * Gives this node's copy of exactly this content a path, for a reader that cannot use {@link #open(FileEntry)},
+     * such as SQLite. Creates the hard link {@code target}, which stays valid until you delete it, even if the file is
+     * replaced or deleted, or the node closes. Needs no leader, and does not wait for missing bytes.
+     *
+     * <p>Never write to the link, because it shares its bytes with this node's copy. A deleted file uses disk space
+     * until you delete the link. The link is not fsynced, and a repair of the node's copy does not change it, so create
+     * it again after a restart.
+     *
+     * @param target must not exist yet; in an existing directory outside the storage root, on the same file system
+     * @return {@code target}
+     * @throws FileNotLocalException if this node does not have the bytes
+     * @throws StorageException if {@code target} cannot be created; of the kind {@link StorageException.Kind#NO_LINKS}
+     *     if it is on another file system
+     */
+    default Path link(FileEntry entry, Path target) throws IOException, StorageException {
+        throw new UnsupportedOperationException("link");
     }
 
     /**
@@ -276,7 +295,8 @@ public interface FileReplication {
 
     /**
      * Completes when a verified copy of {@code path} is on this node's disk, and {@link #open(FileEntry)} accepts it.
-     * This node pulls the file before those that nobody waits for, and hashes it again if another program has touched
+     * The file then has its path below the storage root, unless a later change or another program has replaced or
+     * deleted it. This node pulls the file before those that nobody waits for, and hashes it again if another program has touched
      * it. Fails with {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with
      * {@link ChangeRefusedException} if the file is missing on a node that has left the group. Closing the node cancels
      * the future.

@@ -41,6 +41,7 @@ class DefaultMethodsTest {
         assertUnsupported("emptyTrash", () -> files.emptyTrash());
         assertUnsupported("emptyTrash", () -> files.emptyTrash("a"));
         assertUnsupported("follow", () -> files.follow("", Path.of("views")));
+        assertUnsupported("link", () -> files.link(ENTRY, Path.of("link")));
         assertUnsupported("delimiter", () -> files.list("", "/", "", 1));
         assertUnsupported("view", () -> files.view("", Path.of("view"), Duration.ZERO));
         assertUnsupported("acquireCurrent", () -> views.acquireCurrent(Duration.ZERO));

@@ -50,6 +50,7 @@ import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
@@ -75,7 +76,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * An in-memory fake of {@link FileReplication}, for the unit tests of applications. Starts no server, opens no port,
- * and writes no file except those of views. Only a timeout uses threads.
+ * and writes no file except those of views and links. Only a timeout uses threads.
  *
  * <pre>{@code
  * FileReplication files = new InMemoryFileReplication();
@@ -92,7 +93,7 @@ import org.jspecify.annotations.Nullable;
  *       each registered file is local, and any requested number of copies exists immediately. To test your handling of
  *       these, override a method.
  *   <li>There is no storage root, so {@link #registerAsync} finds only files that are registered already. A view has
- *       copies of the files.
+ *       copies of the files, and {@link #link} makes a copy too.
  *   <li>Asynchronous calls are complete when they return. When a commit returns, its {@linkplain #setEvents events} are
  *       delivered, and the {@linkplain #follow followed views} show it. A commit inside a callback, or while another
  *       thread runs one, returns before its events. All callbacks run on a committing thread, so one that blocks also
@@ -105,6 +106,7 @@ import org.jspecify.annotations.Nullable;
  */
 public class InMemoryFileReplication implements FileReplication {
     private static final NodeId SELF = NodeId.of("in-memory");
+    private static final int COPY_BYTES = 64 << 10;
 
     private final InstantSource clock;
     private final Manifest manifest = new Manifest(new GroupId(new UUID(0, 1)));
@@ -353,6 +355,33 @@ public class InMemoryFileReplication implements FileReplication {
         @Override
         public void close() {
             isClosed = true;
+        }
+    }
+
+    /** Writes a copy of the file to {@code target}. */
+    @Override
+    public Path link(FileEntry entry, Path target) throws IOException, StorageException {
+        Objects.requireNonNull(target, "target");
+        // Through open(FileEntry), so that a test which overrides that method sees this call too.
+        try (OpenFile file = open(entry)) {
+            copy(file, target);
+            return target;
+        }
+    }
+
+    private static void copy(OpenFile file, Path target) throws StorageException {
+        try (SeekableByteChannel out =
+                Files.newByteChannel(target, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE)) {
+            ByteBuffer bytes = ByteBuffer.allocate(COPY_BYTES);
+            while (file.read(bytes.clear(), out.position()) >= 0) {
+                out.write(bytes.flip());
+            }
+        } catch (FileAlreadyExistsException e) {
+            throw new StorageException(target + " exists already: delete it, or choose another path", e);
+        } catch (NoSuchFileException e) {
+            throw new StorageException(target.getParent() + " does not exist: create this directory first", e);
+        } catch (IOException e) {
+            throw new StorageException("Cannot create " + target + ": " + Reasons.of(e), e);
         }
     }
 

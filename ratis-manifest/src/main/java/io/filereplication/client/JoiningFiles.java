@@ -243,6 +243,11 @@ public final class JoiningFiles implements FileReplication {
     }
 
     @Override
+    public Path link(FileEntry entry, Path target) throws IOException, StorageException {
+        return call(NO_TIMEOUT, (files, left) -> files.link(entry, target));
+    }
+
+    @Override
     public View view(String prefix, Path directory, Duration timeout) throws StorageException, InterruptedException {
         return call(timeout, (files, left) -> files.view(prefix, directory, left));
     }

@@ -153,6 +153,17 @@ public final class LocalFileReplication extends Writes {
     }
 
     @Override
+    public Path link(FileEntry entry, Path target) throws IOException, StorageException {
+        Objects.requireNonNull(target, "target");
+        node.checkMayBlock();
+        if (store.linkFile(entry, target)) {
+            return target;
+        }
+        open(entry).close(); // throws the reason, and starts the verification of a touched file
+        throw new FileNotLocalException(entry.version(), "its bytes are still arriving");
+    }
+
+    @Override
     public CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout) {
         Objects.requireNonNull(timeout, "timeout");
         CompletableFuture<FileEntry> done = new CompletableFuture<>();

@@ -155,6 +155,40 @@ abstract class FileReplicationContract {
     }
 
     @Test
+    void aLinkKeepsItsContentUntilTheCallerDeletesIt() throws Exception {
+        String large = "first ".repeat(300_000);
+        FileEntry first = put("link/a", large);
+        Path early = outside.resolve("early");
+
+        assertThat(files().link(first, early)).isEqualTo(early);
+        FileEntry second = put("link/a", "");
+        Path late = files().link(first, outside.resolve("late"));
+        Path empty = files().link(second, outside.resolve("empty"));
+        files().delete(first.path());
+        assertThat(files().emptyTrash("link")).allMatch(EmptiedTrash::isComplete);
+
+        assertThat(early).hasContent(large);
+        assertThat(late).hasContent(large);
+        assertThat(empty).isEmptyFile();
+        assertThatThrownBy(() -> files().link(first, outside.resolve("gone"))).isInstanceOf(FileNotLocalException.class);
+        assertThat(outside.resolve("gone")).doesNotExist();
+    }
+
+    @Test
+    void aLinkNeedsANewNameInAnExistingDirectory() throws Exception {
+        FileEntry entry = put("link-target/a", "new");
+        Path taken = Files.writeString(outside.resolve("taken"), "old");
+
+        assertThatThrownBy(() -> files().link(entry, taken))
+                .isInstanceOf(StorageException.class)
+                .hasMessageContaining(taken + " exists already");
+        assertThatThrownBy(() -> files().link(entry, outside.resolve("absent/a")))
+                .isInstanceOf(StorageException.class)
+                .hasMessageContaining(outside.resolve("absent") + " does not exist");
+        assertThat(taken).hasContent("old");
+    }
+
+    @Test
     void aChannelIsReadToItsEnd() throws Exception {
         byte[] bytes = new byte[3 << 20];
         FileEntry entry = files().put(

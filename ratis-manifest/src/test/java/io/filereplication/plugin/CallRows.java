@@ -285,6 +285,10 @@ final class CallRows {
                 Needs.FILE,
                 cell -> cell.files().open(cell.file()).close());
         add(
+                "FileReplication.link(FileEntry,Path)",
+                Needs.FILE,
+                cell -> cell.files().link(cell.file(), cell.directory()));
+        add(
                 "FileReplication.view(String,Path,Duration)",
                 Needs.FILE,
                 cell -> cell.files().view("file", cell.directory(), cell.timeout()));

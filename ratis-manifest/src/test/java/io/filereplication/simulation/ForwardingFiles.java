@@ -189,6 +189,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public boolean linkFile(FileEntry entry, Path target) throws StorageException {
+        return files.linkFile(entry, target);
+    }
+
+    @Override
     public Optional<FileEntry> linkUnchecked(List<FileEntry> entries, Path directory, Set<String> created)
             throws StorageException {
         return files.linkUnchecked(entries, directory, created);

@@ -70,7 +70,7 @@ final class Reads {
             case 8 -> awaitLocal(entry);
             case 9 -> awaitCopies(entry);
             case 10 -> verify(entry);
-            default -> requireContent(entry, files.open(entry));
+            default -> openOrLink(entry);
         }
     }
 
@@ -273,8 +273,13 @@ final class Reads {
         }
     }
 
-    private void requireContent(FileEntry entry, OpenFile file) throws StorageException {
-        requireContent(entry.path(), contentOf(entry), file);
+    private void openOrLink(FileEntry entry) throws IOException, StorageException {
+        if (stepBefore % 2 == 0) {
+            requireContent(entry.path(), contentOf(entry), files.open(entry));
+        } else {
+            Path link = files.link(entry, Path.of("link-" + stepBefore));
+            requireContent(entry.path(), contentOf(entry), node.viewAt(link).get(""));
+        }
     }
 
     private void requireContent(FilePath path, byte[] content, OpenFile file) throws StorageException {
@@ -283,10 +288,14 @@ final class Reads {
             while (bytes.hasRemaining() && file.read(bytes, bytes.position()) >= 0) {
                 world.kernel().note("read", bytes.position());
             }
-            if (world.counts().fails(Check.READER_GETS_REGISTERED_BYTES, !Arrays.equals(bytes.array(), content))
-                    && !world.counts().excuses(Excuse.READ_OF_ROTTEN_FILE, node.hasRotted(bytes.array()))) {
-                world.checks().violated(node, "a reader of " + path + " got other bytes");
-            }
+            requireContent(path, content, bytes.array());
+        }
+    }
+
+    private void requireContent(FilePath path, byte[] content, byte[] read) {
+        if (world.counts().fails(Check.READER_GETS_REGISTERED_BYTES, !Arrays.equals(read, content))
+                && !world.counts().excuses(Excuse.READ_OF_ROTTEN_FILE, node.hasRotted(read))) {
+            world.checks().violated(node, "a reader of " + path + " got other bytes");
         }
     }
 

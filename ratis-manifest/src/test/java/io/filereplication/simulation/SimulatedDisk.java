@@ -8,6 +8,7 @@ import io.filereplication.disk.MemoryDisk;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -403,6 +404,20 @@ final class SimulatedDisk implements Disk {
                 lose(faults.between(1, MAX_SLOW / 2));
             }
             return readBytes(name, target, () -> handle.read(target, position));
+        }
+
+        /** The link is a view with one file, whose name is empty. */
+        @Override
+        public boolean link(Path target) throws StorageException {
+            if (!node.hasLinks()) {
+                throw new StorageException(StorageException.Kind.NO_LINKS, "One name for each file");
+            }
+            Seen seen = disk.stat(name);
+            if (seen == null || !seen.stamp().equals(stamp())) {
+                return false;
+            }
+            node.showView(target, new HashSet<>(), Map.of("", disk.bytes(name)));
+            return true;
         }
 
         @Override

@@ -218,6 +218,16 @@ public interface Disk extends AutoCloseable {
          */
         int read(ByteBuffer target, long position) throws StorageException;
 
+        /**
+         * Creates the hard link {@code target} to this file, outside the root.
+         *
+         * @return false if the file was renamed, replaced or changed since it was opened. There is no link then
+         * @throws StorageException if {@code target} exists, is below the root, or is on another file system
+         */
+        default boolean link(Path target) throws StorageException {
+            throw new StorageException(StorageException.Kind.NO_LINKS, "This disk cannot create the link " + target);
+        }
+
         @Override
         void close();
     }

@@ -684,6 +684,44 @@ public final class LocalDisk implements Disk {
         }
     }
 
+    /** See {@link Reader#link}. Java cannot link an open file, so the stamp is compared before and after the link. */
+    private boolean linkOutside(Path source, FileStamp stamp, Path target) throws StorageException {
+        Path directory = Objects.requireNonNullElse(target.getParent(), target);
+        try {
+            requireOpen();
+            if (directory.toRealPath().startsWith(root)) {
+                throw new StorageException("The link " + target + " cannot be inside the storage root " + root
+                        + ", which has only registered files: choose a path outside");
+            }
+            if (!seen(source).stamp().equals(stamp)) {
+                return false;
+            }
+            Files.createLink(target, source);
+            if (!seen(target).stamp().equals(stamp)) {
+                Files.delete(target);
+                return false;
+            }
+            return true;
+        } catch (FileAlreadyExistsException e) {
+            throw new StorageException(target + " exists already: delete it, or choose another path", e);
+        } catch (NoSuchFileException e) {
+            if (Files.isDirectory(directory)) {
+                return false;
+            }
+            throw new StorageException(directory + " does not exist: create this directory first", e);
+        } catch (IOException e) {
+            if (isFull(1, e)) {
+                throw new StorageException(
+                        StorageException.Kind.NO_ROOM, "Cannot create " + target + ", because its disk is full", e);
+            }
+            throw Files.isDirectory(directory) && Files.isWritable(directory) && !closed
+                    ? noLinks(directory, e)
+                    : new StorageException("Cannot create " + target + ": " + reason(e), e);
+        } catch (UnsupportedOperationException e) {
+            throw noLinks(directory, e);
+        }
+    }
+
     private StorageException noLinks(Path target, Exception cause) {
         return new StorageException(
                 StorageException.Kind.NO_LINKS,
@@ -846,6 +884,11 @@ public final class LocalDisk implements Disk {
             } catch (IOException e) {
                 throw disk.failed("read " + path, e, 0);
             }
+        }
+
+        @Override
+        public boolean link(Path target) throws StorageException {
+            return disk.linkOutside(path, stamp, target.toAbsolutePath());
         }
 
         @Override

@@ -73,6 +73,9 @@ public final class Store implements LocalFiles {
     /** A log line names at most this many files. */
     private static final int MAX_LOGGED_NAMES = 10;
 
+    /** An open file can be renamed three times before it is linked: to its path, to {@code kept/}, and to the trash. */
+    private static final int MAX_LINK_ATTEMPTS = 4;
+
     private static final Logger LOG = LoggerFactory.getLogger(Store.class);
 
     /** Not private, because tests inspect it. */
@@ -273,8 +276,7 @@ public final class Store implements LocalFiles {
     public Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         OpenFile opened = puts.open(path, sha256, sizeBytes);
         if (opened == null) {
-            Disk.Reader in = readPublishedOrKept(path, sha256, sizeBytes);
-            opened = withDigests(path, in != null ? in : readRenamed(path, sha256, sizeBytes), sha256);
+            opened = openPublishedOrKept(path, sha256, sizeBytes);
         }
         if (opened != null) {
             return new Opening.Opened(opened);
@@ -296,6 +298,12 @@ public final class Store implements LocalFiles {
         }
         opened = openTrash(path, sha256, sizeBytes);
         return opened == null ? new Opening.NotHere() : new Opening.Opened(opened);
+    }
+
+    private @Nullable OpenBytes openPublishedOrKept(FilePath path, Sha256 sha256, long sizeBytes)
+            throws StorageException {
+        Disk.Reader in = readPublishedOrKept(path, sha256, sizeBytes);
+        return withDigests(path, in != null ? in : readRenamed(path, sha256, sizeBytes), sha256);
     }
 
     /** Opens a copy in the trash, because a reader or a peer's view may need a file long after it was replaced. */
@@ -742,6 +750,28 @@ public final class Store implements LocalFiles {
             keptSources.forEach(kept::release);
             switching.unlock();
         }
+    }
+
+    @Override
+    public boolean linkFile(FileEntry file, Path target) throws StorageException {
+        for (int attempt = 0; attempt < MAX_LINK_ATTEMPTS; attempt++) {
+            try (OpenBytes opened = openDurable(file)) {
+                if (opened == null) {
+                    return false;
+                }
+                // The lock prevents the link from showing a newer version of the path, even for a moment.
+                if (parts.betweenSwitches(() -> opened.in().link(target))) {
+                    return true;
+                }
+            }
+        }
+        return false;
+    }
+
+    /** Unlike {@link #open(FilePath, Sha256, long)}, skips the file of a running put, whose fsync may still fail. */
+    private @Nullable OpenBytes openDurable(FileEntry file) throws StorageException {
+        OpenBytes opened = openPublishedOrKept(file.path(), file.sha256(), file.sizeBytes());
+        return opened != null ? opened : openTrash(file.path(), file.sha256(), file.sizeBytes());
     }
 
     private boolean isUnchanged(PublishedFile file) {

@@ -30,6 +30,14 @@ public interface ViewStore extends StoreQueries {
     Optional<FileEntry> link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException;
 
     /**
+     * Creates the hard link {@code target} to a verified copy of this content, whether it is published, kept or in the
+     * trash. May hash the file. {@link Disk.Reader#link} describes the failures.
+     *
+     * @return false if this node has no such copy
+     */
+    boolean linkFile(FileEntry file, Path target) throws StorageException;
+
+    /**
      * Like {@link #link}, but may link bytes that another program has put at a path. The caller must hash each link.
      */
     default Optional<FileEntry> linkUnchecked(List<FileEntry> files, Path directory, Set<String> created)
