@@ -278,8 +278,8 @@ public final class FileReplicationNode implements AutoCloseable {
          * listens beyond loopback uses TLS from the secret. Keys that begin with {@code file.replication.} or
          * {@code raft.} work too. {@code node.http} and the keys of {@code node.s3} are rejected, because only
          * {@code fr node} opens those endpoints. The keys that Spring binds from a YAML list of members, or from an
-         * environment variable for a key with a dash, are accepted. Write such a list in only one place, because Spring
-         * merges the lists of a map item by item.
+         * environment variable for a key with a dash, are accepted. Spring merges the lists of a map item by item, so
+         * bind the members separately as a list if a profile overrides them.
          *
          * <p>{@link #setSecrets} takes precedence over {@code node.secrets}. The other {@linkplain Builder single
          * calls} cannot be combined with this method.

@@ -7,12 +7,15 @@ import io.filereplication.plugin.ReplicatedGroup;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.Map;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.boot.context.properties.ConfigurationPropertiesScan;
+import org.springframework.boot.context.properties.bind.Bindable;
+import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.source.ConfigurationPropertyName;
 import org.springframework.boot.context.properties.source.ConfigurationPropertySource;
 import org.springframework.boot.context.properties.source.ConfigurationPropertySources;
@@ -50,8 +53,20 @@ public class ModelService {
     FileReplicationNode node(Replication replication, Environment environment) throws IOException {
         rejectMisspeltPrefixes(environment);
         return FileReplicationNode.newBuilder()
-                .configure(replication.directory(), replication.settings())
+                .configure(replication.directory(), withOneListOfPeers(replication.settings(), environment))
                 .build();
+    }
+
+    /** Binds the members as a list, which a profile replaces. In a map, it would replace only the first items. */
+    private static Map<String, String> withOneListOfPeers(Map<String, String> bound, Environment environment) {
+        Map<String, String> settings = new HashMap<>(bound);
+        Binder.get(environment)
+                .bind("replication.settings.node.peers", Bindable.listOf(String.class))
+                .ifBound(peers -> {
+                    settings.keySet().removeIf(key -> key.matches("node\\.peers(\\.\\d+|\\[\\d+])"));
+                    settings.put("node.peers", String.join(",", peers));
+                });
+        return settings;
     }
 
     /** Spring itself rejects only unknown keys that begin with "replication.", and no environment variable. */

@@ -6,17 +6,19 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
-import java.util.UUID;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -31,7 +33,7 @@ import org.springframework.context.ConfigurableApplicationContext;
 class ModelServiceTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(3);
 
-    private final String secret = UUID.randomUUID() + "-" + UUID.randomUUID();
+    private final String secret = "k1:" + HexFormat.of().formatHex(new SecureRandom().generateSeed(32));
     private final String peers = peersWithFreePorts();
 
     @TempDir
@@ -54,6 +56,25 @@ class ModelServiceTest {
         assertThatThrownBy(() -> run(List.of(empty)).close())
                 .rootCause()
                 .hasMessageContainingAll("replication.directory", "replication.settings.node.peers");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"[%s]", "%s"})
+    void theMembersOfAProfileReplaceTheWholeList(String form) throws IOException {
+        String key = "replication.settings.node.peers: ";
+        Path settings = Files.createDirectory(directory.resolve("settings"));
+        Files.writeString(settings.resolve("application.yaml"), key + "[" + peers + "]");
+        Files.writeString(settings.resolve("application-dev.yaml"), key + form.formatted(peers.split(",")[0]));
+
+        try (ConfigurableApplicationContext service = run(List.of(
+                "--spring.config.location=" + settings + "/",
+                "--spring.profiles.active=dev",
+                "--replication.directory=" + home("n1"),
+                "--replication.settings.node.machine=n1"))) {
+            // A group that still had n2 could not start without it.
+            ReplicatedGroup group = service.getBean(FileReplicationNode.class).group();
+            await().atMost(TIMEOUT).until(group::fullyCaughtUp);
+        }
     }
 
     @Test
