@@ -18,13 +18,14 @@ import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.security.SecureRandom;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashSet;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Set;
-import java.util.UUID;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftClientReply;
@@ -43,7 +44,7 @@ public final class SearchServerCheck {
 
     private final HttpClient client = HttpClient.newHttpClient();
     private final List<Socket> slowClients = new ArrayList<>();
-    private final String secret = UUID.randomUUID() + "-" + UUID.randomUUID();
+    private final String secret = "k1:" + HexFormat.of().formatHex(new SecureRandom().generateSeed(32));
     private final Set<Integer> ports = new HashSet<>();
     private final Member n1 = new Member("n1");
     private final Member n2 = new Member("n2");

@@ -147,7 +147,7 @@ class Soak:
         settings = {"voters": "n1,n2,n3", "partition.seconds": self.hour_seconds,
                     "retention.seconds": self.retention_seconds, **LIMITS,
                     **{f"{name}.{kind}": f"127.0.0.1:{ports.pop()}" for name in names for kind in ("raft", "data")}}
-        secret, class_path = base64.b64encode(os.urandom(32)), build(directory)
+        secret, class_path = b"k1:" + base64.b64encode(os.urandom(32)), build(directory)
         self.nodes = {name: Node(directory / name, ports.pop(), settings, secret, class_path) for name in names}
         subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={SMALL_DISK_BYTES}", "small", directory / "n3/data"], check=True)
 

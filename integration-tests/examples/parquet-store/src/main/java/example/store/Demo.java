@@ -12,13 +12,14 @@ import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.security.SecureRandom;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashSet;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Set;
-import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
@@ -30,7 +31,7 @@ public final class Demo {
 
     private final HttpClient client = HttpClient.newHttpClient();
     private final Path directory = Files.createTempDirectory(Path.of("target"), "cluster");
-    private final String secret = UUID.randomUUID() + "-" + UUID.randomUUID();
+    private final String secret = "k1:" + HexFormat.of().formatHex(new SecureRandom().generateSeed(32));
     private final Set<Integer> ports = new HashSet<>();
     private final List<Node> nodes = List.of(new Node("n1"), new Node("n2"), new Node("n3"), new Node("replica"));
     private final Instant lastHour = Instant.now().minus(Duration.ofHours(1));

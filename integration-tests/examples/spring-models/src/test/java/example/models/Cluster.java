@@ -13,12 +13,13 @@ import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Set;
-import java.util.UUID;
 import java.util.stream.Collectors;
 import org.awaitility.Awaitility;
 import org.awaitility.core.ConditionFactory;
@@ -28,7 +29,7 @@ final class Cluster implements AutoCloseable {
     private static final Duration TIMEOUT = Duration.ofMinutes(3);
 
     private final HttpClient client = HttpClient.newHttpClient();
-    private final String secret = UUID.randomUUID() + "-" + UUID.randomUUID();
+    private final String secret = "k1:" + HexFormat.of().formatHex(new SecureRandom().generateSeed(32));
     private final Set<Integer> ports = new HashSet<>();
 
     final Path directory = Files.createTempDirectory(Path.of("target"), "cluster");
