@@ -20,7 +20,8 @@ import org.jspecify.annotations.Nullable;
  * After {@link #awaitCurrent}, reads show everything that was committed before that call.
  *
  * <p>No read shows a part of a change. Methods that take a prefix skip the files below {@link FilePath#HIDDEN_PREFIX},
- * unless the prefix begins with it.
+ * unless the prefix begins with it. A prefix that no path can have, such as {@code /geo/}, matches no file, and the
+ * node logs a warning.
  *
  * <p><b>Durability:</b> when a put returns, a quorum of the voters holds the bytes durably, and the log entry is
  * committed. Losing any minority of the disks loses nothing. {@link FileChange#copies} sets another write quorum.
@@ -296,8 +297,8 @@ public interface FileReplication {
     /**
      * Completes when a verified copy of {@code path} is on this node's disk, and {@link #open(FileEntry)} accepts it.
      * The file then has its path below the storage root, unless a later change or another program has replaced or
-     * deleted it. This node pulls the file before those that nobody waits for, and hashes it again if another program has touched
-     * it. Fails with {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with
+     * deleted it. This node pulls the file before those that nobody waits for, and hashes it again if another program
+     * has touched it. Fails with {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with
      * {@link ChangeRefusedException} if the file is missing on a node that has left the group. Closing the node cancels
      * the future.
      */

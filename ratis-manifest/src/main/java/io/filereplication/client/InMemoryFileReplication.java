@@ -118,6 +118,7 @@ public class InMemoryFileReplication implements FileReplication {
 
     private final Map<FilePath, CompletableFuture<FileEntry>> awaited = new HashMap<>();
     private final NodeLog log = NodeLog.of(SELF, null, System::nanoTime);
+    private final PrefixWarnings prefixes = new PrefixWarnings(log);
     private final ViewFollowers followers = new ViewFollowers(
             new Callbacks(Runnable::run),
             null,
@@ -269,6 +270,7 @@ public class InMemoryFileReplication implements FileReplication {
 
     @Override
     public CompletableFuture<TreeResult> registerTreeAsync(String prefix, Attributes attributes) {
+        prefixes.check(prefix);
         return CompletableFuture.completedFuture(new TreeResult(0, 0, 0, Map.of()));
     }
 
@@ -279,11 +281,13 @@ public class InMemoryFileReplication implements FileReplication {
 
     @Override
     public List<FileEntry> list(String prefix, @Nullable FilePath after, int limit) {
+        prefixes.check(prefix);
         return manifest.list(prefix, "", after == null ? "" : after.value(), limit);
     }
 
     @Override
     public List<FileEntry> list(String prefix, String delimiter, String after, int limit) {
+        prefixes.check(prefix);
         return manifest.list(prefix, delimiter, after, limit);
     }
 
@@ -398,6 +402,7 @@ public class InMemoryFileReplication implements FileReplication {
     }
 
     private synchronized View copy(String prefix, Path directory) throws StorageException {
+        prefixes.check(prefix);
         Manifest.Listing listing = manifest.list(prefix);
         createDirectory(directory);
         try {
@@ -493,6 +498,7 @@ public class InMemoryFileReplication implements FileReplication {
 
     @Override
     public synchronized List<DeletedFile> versions(String prefix) {
+        prefixes.check(prefix);
         return deleted.values().stream()
                 .filter(Earlier::isLost)
                 .map(Earlier::file)
@@ -524,7 +530,9 @@ public class InMemoryFileReplication implements FileReplication {
     }
 
     @Override
-    public void unregistered(String prefix, Consumer<FilePath> each) {}
+    public void unregistered(String prefix, Consumer<FilePath> each) {
+        prefixes.check(prefix);
+    }
 
     private interface Call<T> {
         T call() throws IOException, StorageException, InterruptedException;

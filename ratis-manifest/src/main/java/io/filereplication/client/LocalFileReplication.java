@@ -1,5 +1,6 @@
 package io.filereplication.client;
 
+import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
 import io.filereplication.EmptiedTrash;
@@ -66,6 +67,7 @@ public final class LocalFileReplication extends Writes {
     private final LocalFiles store;
     private final TrashRequests trash;
     private final NodeLog log;
+    private final PrefixWarnings prefixes;
     private final ViewFollowers followers;
 
     private volatile boolean closed;
@@ -84,6 +86,7 @@ public final class LocalFileReplication extends Writes {
         this.store = store;
         this.trash = trash;
         this.log = NodeLog.of(node.self(), node.manifest().group(), node.scheduler());
+        this.prefixes = new PrefixWarnings(log);
         this.followers = new ViewFollowers(
                 new ViewFollowers.Node(node.manifest(), store, node.puller(), node.writer()::refusal),
                 node.callbacks(),
@@ -117,17 +120,25 @@ public final class LocalFileReplication extends Writes {
     }
 
     @Override
+    public CompletableFuture<TreeResult> registerTreeAsync(String prefix, Attributes attributes) {
+        prefixes.check(prefix);
+        return super.registerTreeAsync(prefix, attributes);
+    }
+
+    @Override
     public @Nullable FileEntry get(FilePath path) {
         return node.manifest().getConsistent(path);
     }
 
     @Override
     public List<FileEntry> list(String prefix, @Nullable FilePath after, int limit) {
+        prefixes.check(prefix);
         return node.manifest().list(prefix, "", after == null ? "" : after.value(), limit);
     }
 
     @Override
     public List<FileEntry> list(String prefix, String delimiter, String after, int limit) {
+        prefixes.check(prefix);
         return node.manifest().list(prefix, delimiter, after, limit);
     }
 
@@ -298,6 +309,7 @@ public final class LocalFileReplication extends Writes {
 
     /** Begins a view, for a caller that reports progress or copies the files. Never blocks. */
     public PendingView beginView(String prefix) {
+        prefixes.check(prefix);
         return new PendingView(node.manifest(), store, node.puller(), prefix);
     }
 
@@ -447,6 +459,7 @@ public final class LocalFileReplication extends Writes {
 
     /** Like {@link #deleted}, but needs little heap. */
     public Stream<DeletedFile> streamDeleted(String prefix) {
+        prefixes.check(prefix);
         Set<DeletedFile> displaced = Set.copyOf(store.displaced());
         return store.deleted(prefix)
                 .filter(file -> node.manifest().get(file.entry().path()) == null || displaced.contains(file));
@@ -459,6 +472,7 @@ public final class LocalFileReplication extends Writes {
 
     /** Like {@link #versions}, but needs little heap. */
     public Stream<DeletedFile> streamVersions(String prefix) {
+        prefixes.check(prefix);
         return store.deleted(prefix).filter(file -> !isPresent(file.entry()));
     }
 
@@ -515,6 +529,7 @@ public final class LocalFileReplication extends Writes {
 
     @Override
     public void unregistered(String prefix, Consumer<FilePath> each) throws StorageException {
+        prefixes.check(prefix);
         store.unpublished(prefix, (path, sizeBytes) -> {
             if (node.manifest().get(path) == null) {
                 each.accept(path);

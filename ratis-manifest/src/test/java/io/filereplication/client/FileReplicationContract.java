@@ -26,6 +26,7 @@ import io.filereplication.InvalidFilePathException;
 import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.testing.CapturedLog;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -170,7 +171,8 @@ abstract class FileReplicationContract {
         assertThat(early).hasContent(large);
         assertThat(late).hasContent(large);
         assertThat(empty).isEmptyFile();
-        assertThatThrownBy(() -> files().link(first, outside.resolve("gone"))).isInstanceOf(FileNotLocalException.class);
+        assertThatThrownBy(() -> files().link(first, outside.resolve("gone")))
+                .isInstanceOf(FileNotLocalException.class);
         assertThat(outside.resolve("gone")).doesNotExist();
     }
 
@@ -186,6 +188,34 @@ abstract class FileReplicationContract {
                 .isInstanceOf(StorageException.class)
                 .hasMessageContaining(outside.resolve("absent") + " does not exist");
         assertThat(taken).hasContent("old");
+    }
+
+    @Test
+    void eachCallWarnsOnceOfAPrefixThatNoPathCanHave() throws Exception {
+        try (CapturedLog log = new CapturedLog()) {
+            for (int round = 0; round < 2; round++) {
+                assertThat(files().list("/list/", null, 1)).isEmpty();
+                assertThat(files().list("/delimiter/", "/", "", 1)).isEmpty();
+                assertThat(files().view("/view/", outside.resolve("view" + round)))
+                        .isZero();
+                try (FollowedViews views = files().follow("/follow/", outside.resolve("views"))) {
+                    views.acquire(LONG).close();
+                }
+                assertThat(files().deleted("/deleted/")).isEmpty();
+                assertThat(files().versions("/versions/")).isEmpty();
+                files().unregistered("/unregistered/", path -> {});
+                files().registerTreeAsync("/tree/", Attributes.NONE).get(LONG.toSeconds(), TimeUnit.SECONDS);
+            }
+
+            for (String call :
+                    List.of("list", "delimiter", "view", "follow", "deleted", "versions", "unregistered", "tree")) {
+                assertThat(log.warnings())
+                        .filteredOn(line -> line.contains("'/" + call + "/'"))
+                        .singleElement()
+                        .asString()
+                        .contains("a prefix that no path can have");
+            }
+        }
     }
 
     @Test
