@@ -238,6 +238,26 @@ class ManifestCommandsTest {
     }
 
     @Test
+    void listenersAreNotifiedBeforeTheAppliedIndexAdvances() {
+        log.apply(put("a", "1"));
+        List<Long> seen = new ArrayList<>();
+        log.manifest.addListener(new ManifestListener() {
+            @Override
+            public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
+                seen.add(log.manifest.appliedIndex());
+            }
+
+            @Override
+            public void replaced() {}
+        });
+
+        log.apply(put("b", "1"));
+
+        assertThat(seen).containsExactly(1L);
+        assertThat(log.manifest.appliedIndex()).isEqualTo(2);
+    }
+
+    @Test
     void aFailingListenerIsCountedAndAffectsNeitherApplyNorOtherListeners() {
         log.manifest.addListener(new ManifestListener() {
             @Override
