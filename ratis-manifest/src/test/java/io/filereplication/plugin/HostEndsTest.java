@@ -187,7 +187,6 @@ class HostEndsTest {
     }
 
     @Test
-    @Tag("long")
     void thePluginClosesWhileTheStartOfItsServerHangs() throws Exception {
         Gate gate = new Gate();
         try (OwnServer own = OwnServer.build(member, initializing(gate::pass))) {
