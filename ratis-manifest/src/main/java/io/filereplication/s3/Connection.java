@@ -200,6 +200,7 @@ final class Connection extends ChannelInboundHandlerAdapter implements S3Exchang
 
     @Override
     public void ended() {
+        shared.requests().end(channel);
         exchange = null;
         unreadBytes = 0;
         waitedTicks = 0;
@@ -235,6 +236,7 @@ final class Connection extends ChannelInboundHandlerAdapter implements S3Exchang
 
     @Override
     public void channelInactive(ChannelHandlerContext context) {
+        shared.requests().end(channel);
         backlog.forEach(ReferenceCountUtil::release);
         backlog.clear();
         if (exchange != null) {

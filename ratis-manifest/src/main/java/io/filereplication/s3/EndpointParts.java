@@ -18,6 +18,7 @@ record EndpointParts(
         KeysFile keys,
         HostNames hosts,
         ConnectionLimit connections,
+        RunningRequests requests,
         Workers workers,
         PutThrottle backlog,
         InstantSource clock,

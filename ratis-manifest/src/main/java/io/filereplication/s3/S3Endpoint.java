@@ -63,12 +63,14 @@ public final class S3Endpoint implements AutoCloseable {
 
     private static final int MAX_NETWORK_THREADS = 8;
     private static final int CLOSE_SECONDS = 10;
+    private static final Duration DRAIN_TIMEOUT = Duration.ofSeconds(10);
     private static final int RELOAD_MILLIS = 500;
     private static final int SWEEP_MINUTES = 60;
 
     private final EndpointParts shared;
     private final EventLoopGroup network;
     private final ScheduledExecutorService timer;
+    private final Duration drainTimeout;
     private final InetSocketAddress address;
 
     private S3Endpoint(Builder settings, KeysFile keys, @Nullable SslContext tls) throws IOException {
@@ -79,6 +81,7 @@ public final class S3Endpoint implements AutoCloseable {
                 keys,
                 settings.hosts,
                 new ConnectionLimit(settings.limits.connections()),
+                new RunningRequests(),
                 workers,
                 new PutThrottle(settings.clock),
                 settings.clock,
@@ -87,6 +90,7 @@ public final class S3Endpoint implements AutoCloseable {
                 new XmlMemoryLimit(REQUEST_BYTES, settings.clock),
                 new XmlMemoryLimit(BUDGET_BYTES, settings.clock),
                 settings.replies);
+        drainTimeout = settings.drainTimeout;
         int threads = Math.min(MAX_NETWORK_THREADS, Runtime.getRuntime().availableProcessors());
         network = new NioEventLoopGroup(threads, new DefaultThreadFactory(name + "-network", true));
         timer = Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory(name + "-timer", true));
@@ -153,11 +157,12 @@ public final class S3Endpoint implements AutoCloseable {
     }
 
     /**
-     * Stops listening, and closes all connections. A write that has no reply yet may still take effect. Blocks.
-     * Idempotent.
+     * Replies to new requests with 503, and waits at most 10 s for the running ones. Then stops listening, and closes
+     * all connections. A write that has no reply yet may still take effect. Blocks. Idempotent.
      */
     @Override
     public void close() {
+        shared.requests().drain(drainTimeout);
         timer.shutdown();
         network.shutdownGracefully(0, CLOSE_SECONDS, TimeUnit.SECONDS)
                 .awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
@@ -176,6 +181,7 @@ public final class S3Endpoint implements AutoCloseable {
         private ObjIntConsumer<String> replies = (operation, status) -> {};
         private InstantSource clock = InstantSource.system();
         private Connection.Limits limits = Connection.Limits.DEFAULT;
+        private Duration drainTimeout = DRAIN_TIMEOUT;
 
         private Builder(FileReplication files, InetSocketAddress address, Path keys) {
             this.files = Objects.requireNonNull(files, "files");
@@ -221,6 +227,11 @@ public final class S3Endpoint implements AutoCloseable {
 
         Builder setClock(InstantSource source) {
             clock = source;
+            return this;
+        }
+
+        Builder setDrainTimeout(Duration timeout) {
+            drainTimeout = timeout;
             return this;
         }
 

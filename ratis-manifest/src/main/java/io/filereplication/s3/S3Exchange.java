@@ -152,6 +152,7 @@ final class S3Exchange implements OperationDispatcher.Caller, XmlMemoryLimit.Hol
         Signature verified =
                 Signature.verify(request, shared.keys()::get, shared.clock().instant());
         shared.connections().admit(channel);
+        shared.requests().begin(channel);
         return verified;
     }
 

@@ -78,6 +78,7 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
         endpoint = settings.apply(
                         S3Endpoint.newBuilder(this, new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), keys)
                                 .setClock(() -> now)
+                                .setDrainTimeout(Duration.ZERO)
                                 .setReplyListener((operation, status) -> replies.add(operation + " " + status)))
                 .start();
         write(".s3-markers/sales/_", "");
