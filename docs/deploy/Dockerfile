@@ -8,6 +8,8 @@ RUN fr --version && /opt/file-replication/libexec/train
 # A new volume gets the owner of the directory at which it is mounted.
 RUN install -d -o 10001 -g 10001 /data /secrets
 ENV FILEREPLICATION_DIR=/data
+# The user has no home directory for the cache of 'fr put -r' and 'fr sync'.
+ENV XDG_CACHE_HOME=/tmp
 USER 10001:10001
 VOLUME /data
 ENTRYPOINT ["fr"]

@@ -55,7 +55,7 @@ class ImageIT {
             chown 0:$user root/secret/..data/secret && chmod 440 root/secret/..data/secret
             ln -s ..data/secret root/secret/secret
             mount -o remount,ro root
-            image+=(FILEREPLICATION_DIR=/raft/node)
+            image+=(FILEREPLICATION_DIR=/raft/node HOME=/)
             container=(chroot --userspec=$user:$user --groups=$user root env -i "${image[@]}" "${entry[@]}")
             """;
 
@@ -72,6 +72,7 @@ class ImageIT {
             until "${container[@]}" status --check; do kill -0 $node; sleep 1; done
             echo text | "${container[@]}" put - a/b
             [ "$(cat root/files/node/a/b)" = text ]
+            "${container[@]}" put -r /files/node/a c/
             kill $node
             wait $node
             """;
@@ -115,7 +116,7 @@ class ImageIT {
         String output = Files.readString(said);
         assertThat(ended).as(output).isTrue();
         assertThat(process.exitValue()).as(output).isZero();
-        assertThat(output).contains("files-0 has stopped");
+        assertThat(output).contains("files-0 has stopped").doesNotContain("the cache cannot be written");
     }
 
     /** The arguments of the container for a group of one node, whose address is not its name. */
