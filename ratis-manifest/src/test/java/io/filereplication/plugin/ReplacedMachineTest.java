@@ -198,6 +198,8 @@ class ReplacedMachineTest {
         startAll();
         loseDisk("n2");
         loseDisk("n3");
+        // While n1 still knows a leader, it confirms the losses, and the nodes take new ids instead of waiting.
+        awaitNoLeader("n1", "check that a majority", "'fr status'");
 
         start("n2");
         start("n3");
