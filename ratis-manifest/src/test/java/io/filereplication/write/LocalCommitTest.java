@@ -15,9 +15,11 @@ import io.filereplication.NodeId;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.Sha256;
 import io.filereplication.client.OneNodesFiles;
+import io.filereplication.disk.Disk;
 import io.filereplication.manifest.Change;
 import io.filereplication.write.FakeLog.Fate;
 import java.io.ByteArrayInputStream;
+import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -100,6 +102,27 @@ final class LocalCommitTest {
         assertThat(written).isEmpty();
         assertThat(node.kept()).isEmpty();
         assertThat(node.files.underWay()).isZero();
+    }
+
+    @Test
+    void aPutIsNotProposedAfterAProgramHasModifiedItsBytesThroughAPublishedPath() throws Exception {
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER);
+        node.others.put(OTHER, HoldAnswer.BUSY);
+        CompletableFuture<?> waiting = run(change("1", MINE).commitAsync());
+        // The same content is published from the file that the waiting put has kept.
+        putElsewhere("1", THEIRS);
+        node.time.advance(Duration.ofSeconds(1));
+        assertThat(node.published(A)).asString().isEqualTo("1");
+        try (Disk.Writer out = node.storage.write(A.value())) {
+            out.write(ByteBuffer.wrap("2".getBytes(UTF_8)), 0);
+        }
+
+        node.others.put(OTHER, HoldAnswer.held(node.log.leader.round(), 1));
+        node.time.advance(Duration.ofSeconds(10));
+
+        assertThat(written).extracting(FileEntry::attributes).containsExactly(THEIRS);
+        assertThat(waiting).isCompletedExceptionally();
+        assertThatThrownBy(waiting::join).hasMessageContaining("Another program has changed a");
     }
 
     // Giving up.

@@ -49,6 +49,9 @@ class WriteQuorumTest {
     /** The kind of failure for a request to a member that has no scripted response. */
     private FetchException.Kind failure = FetchException.Kind.UNREACHABLE;
 
+    /** Runs once, when the voters are read next. */
+    private Runnable afterReadOfVoters = () -> {};
+
     private final List<NodeId> requestedMembers = new ArrayList<>();
     private final Map<NodeId, Boolean> mayTrust = new HashMap<>();
     private final WriteQuorum quorum = new WriteQuorum(
@@ -72,7 +75,11 @@ class WriteQuorumTest {
 
         @Override
         public Set<NodeId> voters() {
-            return voters;
+            Set<NodeId> before = new LinkedHashSet<>(voters);
+            Runnable now = afterReadOfVoters;
+            afterReadOfVoters = () -> {};
+            now.run();
+            return before;
         }
     }
 
@@ -404,6 +411,19 @@ class WriteQuorumTest {
         holdsForRound(B, 5);
         time.advance(Duration.ofSeconds(2));
         assertThat(held).isCompletedWithValue(4L);
+    }
+
+    /** The log rejects a change for round 4, but would accept one for round 5 with a single copy. */
+    @Test
+    void aQuorumOfFormerVotersDoesNotCountForTheNextRound() {
+        voters.retainAll(Set.of(SELF));
+        manifest.round(4);
+        afterReadOfVoters = () -> {
+            voters.addAll(List.of(B, C));
+            manifest.round(5);
+        };
+
+        assertThat(put(10)).isCompletedWithValue(4L);
     }
 
     @Test
