@@ -133,6 +133,6 @@ public final class Identity {
                 Files.move(log.resolve(name), aside.resolve(name), StandardCopyOption.ATOMIC_MOVE);
             }
         }
-        DurableFiles.LOCAL.sync(log);
+        DurableFiles.LOCAL.syncAll(aside, log);
     }
 }

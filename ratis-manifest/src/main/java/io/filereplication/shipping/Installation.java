@@ -100,7 +100,7 @@ final class Installation {
             // Ratis has just formatted the group. The files of an earlier group with this id must not come back.
             Trees.delete(home.own());
         }
-        Files.createDirectories(home.own());
+        makeDirectories(home.own());
         Path recorded = home.own().resolve(DIRECTORIES);
         if (!Files.exists(recorded)) {
             return new Installation(storage, home, home, log);
@@ -306,6 +306,7 @@ final class Installation {
         for (String name : others) {
             Files.move(replaced.resolve(name), saved.resolve(name));
         }
+        DurableFiles.LOCAL.syncAll(saved, directory);
     }
 
     private static String pattern(String name) {

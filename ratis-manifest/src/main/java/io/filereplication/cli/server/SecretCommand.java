@@ -1,6 +1,7 @@
 package io.filereplication.cli.server;
 
 import io.filereplication.cli.console.Streams;
+import io.filereplication.disk.DurableFiles;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.wire.ClusterSecrets;
@@ -137,6 +138,7 @@ public final class SecretCommand {
                     Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
                     PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("r--------")))) {
                 Channels.newOutputStream(out).write(line.getBytes(StandardCharsets.US_ASCII));
+                DurableFiles.LOCAL.syncAll(file, file.resolveSibling("."));
             } catch (FileAlreadyExistsException e) {
                 throw ExitCode.USAGE.because(
                         file + " exists, and a lost secret would lock nodes out: name a new file", e);
