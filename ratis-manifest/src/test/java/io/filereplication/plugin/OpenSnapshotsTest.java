@@ -55,7 +55,7 @@ class OpenSnapshotsTest {
         }
     }
 
-    private static final class Database extends WithoutPause implements Checkpoints {
+    static final class Database extends WithoutPause implements Checkpoints {
         @Override
         public void pause() {
             throw new AssertionError("Nothing is installed");

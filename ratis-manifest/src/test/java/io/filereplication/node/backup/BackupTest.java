@@ -328,7 +328,7 @@ class BackupTest {
         assertThat(List.of(interrupted, old)).noneMatch(Files::exists);
     }
 
-    private static FileEntry entry(String path, String content) {
+    static FileEntry entry(String path, String content) {
         byte[] bytes = content.getBytes(StandardCharsets.UTF_8);
         return new FileEntry(
                 FilePath.of(path),
@@ -385,7 +385,7 @@ class BackupTest {
         }
     }
 
-    private record Bytes(FilePath path, ByteBuffer bytes) implements OpenFile {
+    record Bytes(FilePath path, ByteBuffer bytes) implements OpenFile {
         @Override
         public PrefixDigests digests() {
             throw new UnsupportedOperationException("A backup hashes the bytes itself");

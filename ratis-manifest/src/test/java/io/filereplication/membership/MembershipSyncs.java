@@ -1,0 +1,198 @@
+package io.filereplication.membership;
+
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.FilePath;
+import io.filereplication.GroupId;
+import io.filereplication.NodeId;
+import io.filereplication.config.Identity;
+import io.filereplication.durability.Trace;
+import io.filereplication.ids.MemberName;
+import io.filereplication.log.NodeLog;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.plugin.EmbeddedMember;
+import io.filereplication.time.ManualScheduler;
+import io.filereplication.workaround.ElectionPause;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+
+/** The scenarios of {@code DurabilityTest} for the files that say who a node is, and whether it may vote. */
+public final class MembershipSyncs {
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
+    private static final NodeId SELF = NodeId.of("n1");
+    private static final RaftGroupId GROUP = RaftGroupId.valueOf(new UUID(1, 2));
+    private static final NodeLog LOG = NodeLog.of(SELF, null, System::nanoTime);
+
+    private MembershipSyncs() {}
+
+    public static void theLostLogIsAsideBeforeTheNewIdIsStored(Trace trace) throws Exception {
+        trace.write("current/log_0-9", "rest");
+        trace.of(() -> Identity.renew(trace.directory(), new MemberName("n1"), RaftPeerId.valueOf("n1")))
+                .is("""
+                mkdir lost-n1-*
+                rename current lost-n1-*/current
+                fsync lost-n1-*
+                fsync .
+                create node-id.new
+                write node-id.new
+                fsync node-id.new
+                rename node-id.new node-id
+                fsync .
+                """);
+        trace.of(() -> Identity.forget(trace.directory())).is("""
+                delete node-id
+                fsync .
+                """);
+    }
+
+    public static void theMarkerOfAJoinIsDurableBeforeTheRequest(Trace trace) throws Exception {
+        trace.of(() -> join(trace, /* mayChangeId= */ false)).is("""
+                create joining
+                fsync joining
+                fsync .
+                request
+                """);
+        trace.of(() -> join(trace, /* mayChangeId= */ true)).is("""
+                create joining.new
+                write joining.new
+                fsync joining.new
+                rename joining.new joining
+                fsync .
+                request
+                """);
+    }
+
+    private static void join(Trace trace, boolean mayChangeId) throws IOException {
+        RaftPeer self = RaftPeer.newBuilder().setId("n1").build();
+        Path marker = trace.directory().resolve("joining");
+        Enrollment settings = new Enrollment(
+                self, new MemberName("n1"), RaftGroup.valueOf(GROUP), true, mayChangeId, TIMEOUT, marker);
+        Joining joining = new Joining(
+                settings,
+                () -> List.of(NodeId.of("n2")),
+                (member, request) -> {
+                    trace.note("request");
+                    return new CompletableFuture<>();
+                },
+                () -> false,
+                new ManualScheduler(),
+                LOG);
+        joining.begin(/* isNew= */ true);
+    }
+
+    public static void theMarkerOfAFirstReplayIsDurable(Trace trace) throws Exception {
+        FirstReplay replay = new FirstReplay(new ElectionPause());
+        BaseStateMachine machine = new BaseStateMachine() {
+            @Override
+            public void initialize(RaftServer raft, RaftGroupId id, RaftStorage storage) throws IOException {
+                super.initialize(raft, id, storage);
+                replay.start(raft.getDivision(id), /* isEstablished= */ false);
+            }
+        };
+        try (RaftServer server = onlyVoter(trace, machine)) {
+            trace.ofAllThreads(server::start).madeBy("FirstReplay.start").is("""
+                    create n1/raft/<uuid>/current/replaying
+                    fsync n1/raft/<uuid>/current/replaying
+                    fsync n1/raft/<uuid>/current
+                    """);
+            LocalLog log = awaitLog(server);
+            long term = log.division.getInfo().getCurrentTerm();
+
+            replay.onLeader(term + 1, 100, /* hasHistory= */ false);
+            trace.of(() -> replay.check(log, true)).is("""
+                    create n1/raft/<uuid>/current/replaying.tmp
+                    write n1/raft/<uuid>/current/replaying.tmp
+                    fsync n1/raft/<uuid>/current/replaying.tmp
+                    rename n1/raft/<uuid>/current/replaying.tmp n1/raft/<uuid>/current/replaying
+                    fsync n1/raft/<uuid>/current
+                    """);
+
+            replay.onLeader(term + 2, 0, /* hasHistory= */ false);
+            trace.of(() -> replay.check(log, true)).is("""
+                    delete n1/raft/<uuid>/current/replaying
+                    fsync n1/raft/<uuid>/current
+                    """);
+        }
+    }
+
+    public static void thePositionOfTheLogAndRestoredFilesAreDurable(Trace trace) throws Exception {
+        Files.createDirectory(trace.directory().resolve(FilePath.RESERVED_SEGMENT));
+        try (RaftServer server = onlyVoter(trace, new BaseStateMachine());
+                LogWitness witness = new LogWitness(SELF, trace.directory(), null, LOG)) {
+            server.start();
+            LocalLog log = awaitLog(server);
+            trace.of(() -> {
+                        witness.record(log);
+                        witness.sync();
+                    })
+                    .is("""
+                    create .filereplication/log-position
+                    write .filereplication/log-position
+                    fsync .filereplication
+                    write .filereplication/log-position
+                    fdatasync .filereplication/log-position
+                    """);
+            trace.of(() -> witness.recordLoss(log, 100)).is("""
+                    write .filereplication/log-position
+                    fdatasync .filereplication/log-position
+                    """);
+
+            Path current = log.division
+                    .getRaftStorage()
+                    .getStorageDir()
+                    .getCurrentDir()
+                    .toPath();
+            Files.delete(current.resolve("raft-meta.conf"));
+            trace.of(log::restoreConfiguration).is("""
+                    create n1/raft/<uuid>/current/raft-meta.conf.tmp
+                    write n1/raft/<uuid>/current/raft-meta.conf.tmp
+                    fsync n1/raft/<uuid>/current/raft-meta.conf.tmp
+                    rename n1/raft/<uuid>/current/raft-meta.conf.tmp n1/raft/<uuid>/current/raft-meta.conf
+                    fsync n1/raft/<uuid>/current
+                    """);
+
+            Files.delete(current.resolve("raft-meta"));
+            try (LogWitness restarted = new LogWitness(SELF, trace.directory(), null, LOG)) {
+                trace.of(() -> restarted.restoreTerm(current)).is("""
+                        create n1/raft/<uuid>/current/raft-meta.tmp
+                        write n1/raft/<uuid>/current/raft-meta.tmp
+                        fsync n1/raft/<uuid>/current/raft-meta.tmp
+                        rename n1/raft/<uuid>/current/raft-meta.tmp n1/raft/<uuid>/current/raft-meta
+                        fsync n1/raft/<uuid>/current
+                        """);
+            }
+        }
+    }
+
+    private static RaftServer onlyVoter(Trace trace, BaseStateMachine machine) throws IOException {
+        EmbeddedMember member = EmbeddedMember.of("n1", trace.directory());
+        return RaftServer.newBuilder()
+                .setServerId(member.peer().getId())
+                .setProperties(member.properties())
+                .setGroup(RaftGroup.valueOf(GROUP, member.peer()))
+                .setStateMachine(machine)
+                .build();
+    }
+
+    /** Waits until the server has applied its configuration, and has written {@code raft-meta.conf}. */
+    private static LocalLog awaitLog(RaftServer server) throws IOException {
+        RaftServer.Division division = server.getDivision(GROUP);
+        await().atMost(TIMEOUT)
+                .until(() ->
+                        division.getInfo().isLeaderReady() && division.getInfo().getLastAppliedIndex() >= 0);
+        return Objects.requireNonNull(LocalLog.of(SELF, division, new Manifest(new GroupId(GROUP.getUuid()))));
+    }
+}
