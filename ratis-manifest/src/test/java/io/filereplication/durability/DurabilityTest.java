@@ -7,9 +7,11 @@ import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
 import com.tngtech.archunit.core.domain.JavaAccess;
 import com.tngtech.archunit.core.domain.JavaClass;
+import com.tngtech.archunit.core.domain.JavaCodeUnitAccess;
 import com.tngtech.archunit.core.domain.JavaMethodReference;
 import com.tngtech.archunit.core.domain.JavaStaticInitializer;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
+import io.filereplication.disk.Disk;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.manifest.Manifest;
 import java.io.File;
@@ -40,8 +42,6 @@ import org.junit.jupiter.api.io.TempDir;
 /**
  * Each sync reaches the operating system, and comes before the step that depends on it. One child process runs all
  * {@link Scenarios} with the real classes, and compares their system calls with the expected ones.
- *
- * <p>The users of {@code Disk} need no scenario, because their own tests have a disk that loses power.
  */
 @Tag("slow")
 @EnabledOnOs(OS.LINUX)
@@ -119,6 +119,8 @@ class DurabilityTest {
                 .importUrls(product).stream()
                         .flatMap(type -> type.getAccessesFromSelf().stream())
                         .filter(access -> syncs(access) && !definesAConstant(access))
+                        // Only fakes use the default methods of Disk.
+                        .filter(access -> !access.getOriginOwner().isEquivalentTo(Disk.class))
                         .map(access -> Trace.place(access.getOriginOwner().getName(), access.getLineNumber()))
                         .toList();
 
@@ -133,7 +135,9 @@ class DurabilityTest {
     private static boolean syncs(JavaAccess<?> access) {
         JavaClass owner = access.getTargetOwner();
         String name = access.getName();
+        boolean isOfDisk = owner.isAssignableTo(Disk.class) || owner.isAssignableTo(Disk.Writer.class);
         return (owner.isAssignableTo(DurableFiles.class) && DURABLE_METHODS.contains(name))
+                || (isOfDisk && (name.equals("sync") || name.equals("syncBytes")) && access instanceof JavaCodeUnitAccess)
                 || (owner.getPackageName().startsWith("java.nio") && name.equals("force"))
                 || (owner.isEquivalentTo(FileDescriptor.class) && name.equals("sync"))
                 || (owner.isEquivalentTo(StandardOpenOption.class) && name.endsWith("SYNC"))

@@ -7,6 +7,8 @@ import io.filereplication.node.backup.BackupSyncs;
 import io.filereplication.plugin.PluginSyncs;
 import io.filereplication.recovery.RecoverySyncs;
 import io.filereplication.shipping.InstallationSyncs;
+import io.filereplication.snapshot.SnapshotSyncs;
+import io.filereplication.store.StoreSyncs;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.lang.reflect.InvocationTargetException;
@@ -22,6 +24,8 @@ import java.util.stream.Stream;
 final class Scenarios {
     private static final List<Class<?>> CLASSES = List.of(
             DiskSyncs.class,
+StoreSyncs.class,
+SnapshotSyncs.class,
             ManifestSyncs.class,
             InstallationSyncs.class,
             MembershipSyncs.class,

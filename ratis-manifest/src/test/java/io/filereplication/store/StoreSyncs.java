@@ -1,0 +1,231 @@
+package io.filereplication.store;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.PrefixDigests;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.LocalDisk;
+import io.filereplication.disk.Writeback;
+import io.filereplication.durability.Trace;
+import io.filereplication.store.PullStore.Evidence;
+import io.filereplication.time.ManualScheduler;
+import java.nio.ByteBuffer;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
+import io.filereplication.StorageException;
+import java.time.Duration;
+import java.util.List;
+
+/** The scenarios of {@code DurabilityTest} for the store and its trash. */
+public final class StoreSyncs {
+    private static final byte[] BYTES = StoreFixture.bytes("bytes");
+
+    private StoreSyncs() {}
+
+    public static void aStartMakesTheChangesOfTheLastProcessDurable(Trace trace) throws Exception {
+        StoreFixture fixture = new StoreFixture();
+        LocalDisk first = LocalDisk.open(trace.directory());
+        trace.of(() -> fixture.open(first).close()).is("""
+                mkdir .filereplication/partial
+                mkdir .filereplication/kept
+                mkdir .filereplication/digests
+                fsync .
+                create .filereplication/journal-1
+                write .filereplication/journal-1
+                fsync .filereplication/journal-1
+                fsync .filereplication
+                fsync .filereplication/kept
+                """);
+
+        try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
+            fixture.pull(store, "a", BYTES, 1);
+        }
+        LocalDisk next = LocalDisk.open(trace.directory());
+        trace.of(() -> fixture.open(next).close()).is("""
+                fsync .
+                create .filereplication/journal-1
+                write .filereplication/journal-1
+                fsync .filereplication/journal-1
+                fsync .filereplication
+                fsync .filereplication/kept
+                fsync .
+                """);
+    }
+
+    public static void aPutIsDurableBeforeItIsProposed(Trace trace) throws Exception {
+        try (Store store = new StoreFixture().start(LocalDisk.open(trace.directory()))) {
+            trace.of(() -> StoreFixture.put(store, "a", BYTES)).is("""
+                    create .filereplication/partial/put-1
+                    write .filereplication/partial/put-1
+                    fsync .filereplication/partial/put-1
+                    rename .filereplication/partial/put-1 .filereplication/kept/*
+                    fsync .filereplication/kept
+                    """);
+        }
+    }
+
+    public static void aFileAndItsRecordAreDurableBeforeTheFileGetsItsPath(Trace trace) throws Exception {
+        StoreFixture fixture = new StoreFixture();
+        try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
+            trace.of(() -> fixture.pull(store, "d/a", BYTES, 1)).is("""
+                    create .filereplication/partial/*
+                    write .filereplication/partial/*
+                    fsync .filereplication/partial/*
+                    rename .filereplication/partial/* .filereplication/kept/*
+                    fsync .filereplication/kept
+                    write .filereplication/journal-1
+                    fdatasync .filereplication/journal-1
+                    mkdir d
+                    fsync .
+                    rename .filereplication/kept/* d/a
+                    """);
+        }
+    }
+
+    public static void aPublishedLinkIsDurableBeforeTheKeptOneIsDeleted(Trace trace) throws Exception {
+        StoreFixture fixture = new StoreFixture();
+        try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
+            FileEntry entry = StoreFixture.entry("d/a", BYTES, 1);
+            store.keep(List.of(StoreFixture.receive(store, entry, BYTES)));
+            trace.of(() -> store.promise(List.of(entry), Evidence.VERIFIED_FOR_PUT)).is("""
+                    fsync .filereplication/kept
+                    """);
+
+            fixture.manifest.register(entry);
+            store.publish(List.of(entry));
+            fixture.manifest.round(fixture.manifest.round() + 1);
+            trace.of(store::collect).is("""
+                    fsync d
+                    delete .filereplication/kept/*
+                    """);
+        }
+    }
+
+    public static void aFileOfAnotherProgramIsDurableBeforeItIsKeptOrAdopted(Trace trace) throws Exception {
+        StoreFixture fixture = new StoreFixture();
+        try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
+            trace.write("d/placed", "bytes");
+            trace.of(() -> store.keepPlaced(FilePath.of("d/placed"))).is("""
+                    fsync d/placed
+                    fsync d
+                    fsync .
+                    link d/placed .filereplication/kept/*
+                    fsync .filereplication/kept
+                    """);
+
+            trace.write("d/found", "bytes");
+            FileEntry entry = StoreFixture.entry("d/found", BYTES, 1);
+            fixture.manifest.register(entry);
+            trace.of(() -> store.verify(entry, 0)).is("""
+                    fsync d/found
+                    fsync d
+                    fsync .
+                    write .filereplication/journal-1
+                    fdatasync .filereplication/journal-1
+                    """);
+        }
+    }
+
+    public static void aCopyIsDurableBeforeItIsKept(Trace trace) throws Exception {
+        StoreFixture fixture = new StoreFixture();
+        byte[] large = new byte[PrefixDigests.CHUNK_BYTES + 1];
+        try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
+            fixture.pull(store, "a", large, 1);
+            FileEntry copy = StoreFixture.entry("b", large, 2);
+            fixture.manifest.register(copy);
+            trace.of(() -> store.receive(copy).close()).is("""
+                    link a .filereplication/kept/*
+                    create .filereplication/partial/*
+                    write .filereplication/partial/*
+                    fsync .filereplication/partial/*
+                    rename .filereplication/partial/* .filereplication/kept/*
+                    """);
+        }
+    }
+
+    public static void aPlacedFileThatCannotBeLinkedIsCopiedDurably(Trace trace) throws Exception {
+        LocalDisk disk = LocalDisk.open(trace.directory());
+        try (Store store = new StoreFixture().start(withoutLinks(disk))) {
+            trace.write("a", "bytes");
+            trace.of(() -> store.keepPlaced(FilePath.of("a"))).is("""
+                    fsync a
+                    fsync .
+                    create .filereplication/partial/copy-*
+                    write .filereplication/partial/copy-*
+                    fsync .filereplication/partial/copy-*
+                    rename .filereplication/partial/copy-* .filereplication/kept/*
+                    fsync .filereplication/kept
+                    """);
+        }
+    }
+
+    private static Disk withoutLinks(Disk disk) {
+        InvocationHandler handler = (proxy, method, arguments) -> {
+            if (method.getName().equals("link")) {
+                throw new StorageException(StorageException.Kind.NO_LINKS, "This disk has no hard links");
+            }
+            return method.invoke(disk, arguments);
+        };
+        return (Disk) Proxy.newProxyInstance(Disk.class.getClassLoader(), new Class<?>[] {Disk.class}, handler);
+    }
+
+    public static void theTrashListsAFileBeforeItArrivesAndStaysEmpty(Trace trace) throws Exception {
+        StoreFixture fixture = new StoreFixture();
+        try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
+            List<FileEntry> files = List.of(fixture.pull(store, "a", BYTES, 1), fixture.pull(store, "b", BYTES, 2));
+            files.forEach(file -> fixture.manifest.delete(file.path(), 3));
+            store.deregistered(files, List.of());
+            store.remove(files.stream().map(FileEntry::path).toList());
+            fixture.manifest.round(fixture.manifest.round() + 1);
+
+            trace.of(store::collect).containing("trash|sync").is("""
+                    mkdir .filereplication/trash
+                    mkdir .filereplication/trash/1
+                    create .filereplication/trash/1/list
+                    write .filereplication/trash/1/list
+                    fsync .filereplication/trash/1/list
+                    fsync .filereplication/trash/1
+                    fsync .filereplication/trash
+                    fsync .filereplication
+                    rename .filereplication/kept/* .filereplication/trash/1/*
+                    rename .filereplication/kept/* .filereplication/trash/1/*
+                    fsync .filereplication/trash/1
+                    fsync .filereplication/kept
+                    """);
+            trace.of(() -> store.emptyTrash("a", Duration.ZERO)).is("""
+                    fsync .
+                    delete .filereplication/trash/1/*
+                    fsync .filereplication/trash/1
+                    fsync .filereplication/trash/1
+                    fsync .filereplication/trash
+                    fsync .filereplication/kept
+                    write .filereplication/journal-1
+                    fdatasync .filereplication/journal-1
+                    fsync .
+                    create .filereplication/journal-2
+                    write .filereplication/journal-2
+                    fsync .filereplication/journal-2
+                    fsync .filereplication
+                    delete .filereplication/journal-1
+                    """);
+            trace.of(() -> store.emptyTrash("b", Duration.ZERO)).containing("trash|kept").is("""
+                    delete .filereplication/trash/1/*
+                    fsync .filereplication/trash/1
+                    delete .filereplication/trash/1/list
+                    delete .filereplication/trash/1
+                    fsync .filereplication/trash
+                    fsync .filereplication/trash
+                    fsync .filereplication/kept
+                    """);
+        }
+    }
+
+    public static void aGrowingFileIsSyncedEarly(Trace trace) throws Exception {
+        ManualScheduler scheduler = new ManualScheduler();
+        try (LocalDisk disk = LocalDisk.open(trace.directory());
+                Disk.Writer out = new Writeback(disk, scheduler, BYTES.length).write("file")) {
+            out.append(ByteBuffer.wrap(BYTES));
+            trace.of(scheduler::runAll).is("fsync file");
+        }
+    }
+}
