@@ -1,5 +1,7 @@
 package io.filereplication.durability;
 
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
 import io.filereplication.FilePath;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.DurableFiles;
@@ -49,6 +51,30 @@ final class DiskSyncs {
                             """);
                 }
             }
+        }
+    }
+
+    public static void aDirectoryThatIsCreatedAgainIsDurableBeforeItGetsAFile(Trace trace) throws Exception {
+        try (LocalDisk disk = LocalDisk.open(trace.directory())) {
+            trace.write("file", "bytes");
+            trace.of(() -> disk.rename("file", ".filereplication/kept/file")).is("""
+                    mkdir .filereplication/kept
+                    fsync .filereplication
+                    rename file .filereplication/kept/file
+                    """);
+        }
+    }
+
+    public static void aDirectoryWhoseCreationIsUnfinishedIsSyncedWithItsParent(Trace trace) throws Exception {
+        try (LocalDisk disk = LocalDisk.open(trace.directory())) {
+            Path own = trace.directory().resolve(".filereplication");
+            Path away = Files.move(own, own.resolveSibling("away"));
+            assertThatThrownBy(() -> disk.sync(".filereplication/kept")).hasMessageContaining("make the directory");
+            Files.createDirectory(Files.move(away, own).resolve("kept"));
+            trace.of(() -> disk.sync(".filereplication/kept")).is("""
+                    fsync .filereplication/kept
+                    fsync .filereplication
+                    """);
         }
     }
 

@@ -137,7 +137,9 @@ class DurabilityTest {
         String name = access.getName();
         boolean isOfDisk = owner.isAssignableTo(Disk.class) || owner.isAssignableTo(Disk.Writer.class);
         return (owner.isAssignableTo(DurableFiles.class) && DURABLE_METHODS.contains(name))
-                || (isOfDisk && (name.equals("sync") || name.equals("syncBytes")) && access instanceof JavaCodeUnitAccess)
+                || (isOfDisk
+                        && (name.equals("sync") || name.equals("syncBytes"))
+                        && access instanceof JavaCodeUnitAccess)
                 || (owner.getPackageName().startsWith("java.nio") && name.equals("force"))
                 || (owner.isEquivalentTo(FileDescriptor.class) && name.equals("sync"))
                 || (owner.isEquivalentTo(StandardOpenOption.class) && name.endsWith("SYNC"))

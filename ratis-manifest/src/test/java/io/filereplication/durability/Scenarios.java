@@ -24,8 +24,8 @@ import java.util.stream.Stream;
 final class Scenarios {
     private static final List<Class<?>> CLASSES = List.of(
             DiskSyncs.class,
-StoreSyncs.class,
-SnapshotSyncs.class,
+            StoreSyncs.class,
+            SnapshotSyncs.class,
             ManifestSyncs.class,
             InstallationSyncs.class,
             MembershipSyncs.class,

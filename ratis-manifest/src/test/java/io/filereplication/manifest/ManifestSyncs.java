@@ -37,7 +37,10 @@ public final class ManifestSyncs {
 
             new ManifestFixture(machine.manifest()).apply(ManifestFixture.put("a", "one"));
             machine.notifyTermIndexUpdated(3, 1);
+            Files.delete(trace.directory().resolve("sm"));
             trace.ofAllThreads(machine::takeSnapshot).is("""
+                    mkdir sm
+                    fsync .
                     create sm/snapshot.3_1.writing
                     write sm/snapshot.3_1.writing
                     fsync sm/snapshot.3_1.writing

@@ -35,7 +35,8 @@ public final class SnapshotSyncs {
                 """);
     }
 
-    public static void theFilesAreDurableBeforeTheirListAndTheListsAreGoneBeforeTheHistoryChanges(Trace trace) throws Exception {
+    public static void theFilesAreDurableBeforeTheirListAndTheListsAreGoneBeforeTheHistoryChanges(Trace trace)
+            throws Exception {
         try (SnapshotStore store = open(trace)) {
             SnapshotStore.OwnFile file = new SnapshotStore.OwnFile("state", trace.write("sm/state", "bytes"), null);
             trace.of(() -> store.add(ID, List.of(file))).is("""
@@ -49,7 +50,9 @@ public final class SnapshotSyncs {
                     rename .filereplication/partial/own-1 .filereplication/lists/1_5-*
                     fsync .filereplication/lists
                     """);
-            trace.of(() -> store.changeHistory("next")).containing("lists|history|sync").is("""
+            trace.of(() -> store.changeHistory("next"))
+                    .containing("lists|history|sync")
+                    .is("""
                     delete .filereplication/lists/1_5-*
                     fsync .filereplication/lists
                     create .filereplication/history
@@ -77,7 +80,8 @@ public final class SnapshotSyncs {
                     fsync .filereplication/partial/*
                     rename .filereplication/partial/* .filereplication/files/*
                     """);
-            trace.of(() -> store.complete(ID, files, trace.directory().resolve("downloaded"))).is("""
+            trace.of(() -> store.complete(ID, files, trace.directory().resolve("downloaded")))
+                    .is("""
                     mkdir downloaded
                     mkdir downloaded/d
                     link .filereplication/files/* downloaded/a

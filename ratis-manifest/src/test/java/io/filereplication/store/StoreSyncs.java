@@ -3,16 +3,16 @@ package io.filereplication.store;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.PrefixDigests;
+import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.Writeback;
 import io.filereplication.durability.Trace;
 import io.filereplication.store.PullStore.Evidence;
 import io.filereplication.time.ManualScheduler;
-import java.nio.ByteBuffer;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
-import io.filereplication.StorageException;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
 
@@ -87,7 +87,8 @@ public final class StoreSyncs {
         try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
             FileEntry entry = StoreFixture.entry("d/a", BYTES, 1);
             store.keep(List.of(StoreFixture.receive(store, entry, BYTES)));
-            trace.of(() -> store.promise(List.of(entry), Evidence.VERIFIED_FOR_PUT)).is("""
+            trace.of(() -> store.promise(List.of(entry), Evidence.VERIFIED_FOR_PUT))
+                    .is("""
                     fsync .filereplication/kept
                     """);
 
@@ -208,7 +209,9 @@ public final class StoreSyncs {
                     fsync .filereplication
                     delete .filereplication/journal-1
                     """);
-            trace.of(() -> store.emptyTrash("b", Duration.ZERO)).containing("trash|kept").is("""
+            trace.of(() -> store.emptyTrash("b", Duration.ZERO))
+                    .containing("trash|kept")
+                    .is("""
                     delete .filereplication/trash/1/*
                     fsync .filereplication/trash/1
                     delete .filereplication/trash/1/list
