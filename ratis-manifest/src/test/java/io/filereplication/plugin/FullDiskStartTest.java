@@ -2,16 +2,22 @@ package io.filereplication.plugin;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assumptions.assumeThat;
 
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
 import io.filereplication.config.NodeKeys;
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.io.IOException;
+import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -81,5 +87,50 @@ class FullDiskStartTest {
                 .isInstanceOfSatisfying(
                         CommandFailure.class,
                         failure -> assertThat(failure.code()).isEqualTo(ExitCode.FAILED));
+    }
+
+    @Test
+    @Tag("root")
+    void aServerOnARealFullDiskStartsWithItsFilesOnceThereIsSpace() throws Exception {
+        Path disk = Files.createDirectory(directory.resolve("disk"));
+        assumeThat(run("mount", "-t", "tmpfs", "-o", "size=40m,mode=700", "tmpfs", disk.toString()))
+                .isTrue();
+        try {
+            EmbeddedMember small = EmbeddedMember.of("n1", disk);
+            RaftGroup own = RaftGroup.valueOf(group.getGroupId(), small.peer());
+            try (FileReplicationServer server = small.builder(own).build()) {
+                server.start();
+                server.files(own.getGroupId())
+                        .put(FilePath.of("a"), Files.writeString(directory.resolve("a"), "a"), Attributes.NONE);
+            }
+            // The end of a process deletes Ratis's lock files, so the next one needs space for them.
+            for (Path log : RaftDirectory.list(small.raft(), "????????-????-????-????-????????????")) {
+                Files.deleteIfExists(log.resolve("in_use.lock"));
+            }
+            try (OutputStream filler = Files.newOutputStream(disk.resolve("filler"))) {
+                assertThatThrownBy(() -> filler.write(new byte[40 << 20])).isInstanceOf(IOException.class);
+            }
+
+            assertThatThrownBy(() -> {
+                        try (FileReplicationServer server = small.builder(own).build()) {
+                            server.start();
+                        }
+                    })
+                    .hasMessageContainingAll(small.raft() + " has 0 bytes free", WAY_OUT);
+
+            Files.delete(disk.resolve("filler"));
+            try (FileReplicationServer server = small.builder(own).build()) {
+                server.start();
+                assertThat(server.files(own.getGroupId()).awaitCurrent()).succeedsWithin(60, TimeUnit.SECONDS);
+                assertThat(server.files(own.getGroupId()).get(FilePath.of("a"))).isNotNull();
+            }
+        } finally {
+            assertThat(run("umount", "--lazy", disk.toString())).isTrue();
+        }
+    }
+
+    private static boolean run(String... command) throws IOException, InterruptedException {
+        Process process = new ProcessBuilder(command).start();
+        return process.waitFor(60, TimeUnit.SECONDS) && process.exitValue() == 0;
     }
 }
