@@ -2,6 +2,7 @@ package io.filereplication.documents;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.config.NodeSettings;
 import io.filereplication.metrics.Catalogue;
 import io.filereplication.metrics.Metric;
 import io.filereplication.metrics.PrometheusText;
@@ -16,6 +17,8 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The metrics and settings that docs/operations.md and docs/runbook.md name exist, and every metric is documented. */
 class OperationsTest {
@@ -88,6 +91,21 @@ class OperationsTest {
 
         assertThat(unknown).isEmpty();
         assertThat(keys).contains(FileReplicationConfigKeys.Pull.WORKERS_KEY);
+    }
+
+    /** A secret without an id needs an additional step before its first rotation. */
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "docs/node.md",
+                "docs/embedding.md",
+                "integration-tests/examples/lucene-search/README.md",
+                "integration-tests/examples/parquet-store/README.md",
+                "integration-tests/examples/spring-models/README.md"
+            })
+    void createsTheSecretWithAnIdAsTheMessagesRecommend(String document) throws Exception {
+        assertThat(Documents.read(document).replaceAll("> \\w+/secret\\)", "> FILE)"))
+                .contains(NodeSettings.NEW_SECRET);
     }
 
     private static Stream<String> shown(Metric metric) {
