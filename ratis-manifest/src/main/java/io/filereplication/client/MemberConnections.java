@@ -358,6 +358,25 @@ public final class MemberConnections implements AutoCloseable {
                 Closer.closeQuietly(client);
                 throw e;
             }
+            if (channel != null) {
+                watchHandshakes(channel);
+            }
+        }
+
+        /**
+         * Counts the silence from the end of each handshake. A request that has waited for a slow handshake would
+         * otherwise replace the new connection, and the peer would see this node's reports of a blocked port.
+         */
+        private void watchHandshakes(ManagedChannel watched) {
+            ConnectivityState state = watched.getState(false);
+            if (state == ConnectivityState.READY) {
+                synchronized (this) {
+                    silentSinceNanos = time.nanoTime();
+                }
+            }
+            if (state != ConnectivityState.SHUTDOWN) {
+                watched.notifyWhenStateChanged(state, () -> watchHandshakes(watched));
+            }
         }
 
         /**

@@ -88,6 +88,7 @@ class MemberConnectionsTest {
     private final AtomicInteger streams = new AtomicInteger();
     private final AtomicInteger acceptedConnections = new AtomicInteger();
     private volatile boolean isStarting;
+    private final AtomicInteger clockReads = new AtomicInteger();
     private volatile long nanos;
     private RaftPeer addressee = peer;
 
@@ -324,6 +325,27 @@ class MemberConnectionsTest {
         }
     }
 
+    /** On a busy machine, a request can spend most of its time waiting for the handshake. */
+    @Test
+    void aConnectionGetsItsFullTimeAfterASlowHandshake() throws Exception {
+        ServerSocket silent = listen();
+        MemberConnections connections = connections(1);
+        silent.setSoTimeout(50);
+        Socket first = awaitNewConnection(silent, 0, connections);
+
+        nanos = Duration.ofSeconds(3).toNanos();
+        int readsBefore = clockReads.get();
+        first.getOutputStream().write(new byte[] {0, 0, 0, 4, 0, 0, 0, 0, 0}); // HTTP/2's empty SETTINGS frame
+        await("the end of the handshake is noted")
+                .atMost(Duration.ofMillis(LONG_MILLIS))
+                .until(() -> clockReads.get() > readsBefore);
+
+        timeOutAt(5, connections);
+        timeOutAt(5, connections);
+        assertThatThrownBy(silent::accept).isInstanceOf(SocketTimeoutException.class);
+        awaitNewConnection(silent, 6, connections);
+    }
+
     @Test
     void aSilentConnectionStaysWhileTheServerStartsItsGroups() throws Exception {
         ServerSocket silent = listen();
@@ -398,13 +420,15 @@ class MemberConnectionsTest {
     }
 
     /** A request may time out before gRPC connects for it. */
-    private void awaitNewConnection(ServerSocket silent, int second, MemberConnections connections) {
-        await().atMost(Duration.ofMillis(LONG_MILLIS))
+    private Socket awaitNewConnection(ServerSocket silent, int second, MemberConnections connections) {
+        return await().atMost(Duration.ofMillis(LONG_MILLIS))
                 .ignoreException(SocketTimeoutException.class)
-                .until(() -> {
-                    timeOutAt(second, connections);
-                    return closer.add(silent.accept()).isConnected();
-                });
+                .until(
+                        () -> {
+                            timeOutAt(second, connections);
+                            return closer.add(silent.accept());
+                        },
+                        Socket::isConnected);
     }
 
     /** On a busy machine, any request may time out. */
@@ -431,6 +455,11 @@ class MemberConnectionsTest {
         return socket;
     }
 
+    private long now() {
+        clockReads.incrementAndGet();
+        return nanos;
+    }
+
     private MemberConnections connections(int timeoutMillis) {
         RaftClientConfigKeys.Rpc.setRequestTimeout(
                 properties, TimeDuration.valueOf(timeoutMillis, TimeUnit.MILLISECONDS));
@@ -440,7 +469,7 @@ class MemberConnectionsTest {
         HostNames names = new HostNames("test", scheduler, Runnable::run);
         var staleConnections = new StaleConnectionFix(scheduler, names);
         return closer.add(new MemberConnections(
-                properties, new Parameters(), names, staleConnections, workers, () -> nanos, () -> isStarting));
+                properties, new Parameters(), names, staleConnections, workers, this::now, () -> isStarting));
     }
 
     private CompletableFuture<RaftClientReply> send(MemberConnections connections, RaftGroupId group, String text) {
