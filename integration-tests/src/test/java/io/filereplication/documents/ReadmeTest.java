@@ -118,6 +118,7 @@ class ReadmeTest {
             assertThat(Documents.read(file))
                     .containsIgnoringWhitespaces("ratis-manifest</artifactId><version>" + version + "</version>");
         }
+        assertThat(Documents.read("docs/advanced-embedding.md")).contains(":ratis-manifest:" + version + '"');
     }
 
     @ParameterizedTest
