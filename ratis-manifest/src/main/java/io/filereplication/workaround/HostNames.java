@@ -47,6 +47,9 @@ public final class HostNames {
     /** Ends the lookups for former members. */
     static final Duration MAX_UNUSED = Duration.ofMinutes(2);
 
+    /** Several copies of this library may share one copy of Ratis, so the lock must belong to Ratis. */
+    private static final Object TABLE_LOCK = StaticResolution.class;
+
     private final String owner;
     private final Scheduler scheduler;
     private final Executor lookups;
@@ -151,7 +154,7 @@ public final class HostNames {
     public static <T> T buildClient(String address, InetAddress at, Supplier<T> builder) {
         String host = parse(address).getHostString();
         String ip = at.getHostAddress();
-        synchronized (StaticResolution.class) {
+        synchronized (TABLE_LOCK) {
             String before = StaticResolution.get(host);
             StaticResolution.put(host, ip);
             try {
@@ -169,7 +172,7 @@ public final class HostNames {
 
     /** Follows the application's own entry in Ratis's table, and never sees one of {@link #buildClient}. */
     private static String aliasOf(String host) {
-        synchronized (StaticResolution.class) {
+        synchronized (TABLE_LOCK) {
             return Objects.requireNonNullElse(StaticResolution.get(host), host);
         }
     }

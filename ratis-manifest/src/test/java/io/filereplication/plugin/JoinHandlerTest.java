@@ -47,9 +47,9 @@ final class JoinHandlerTest {
         }
 
         @Override
-        public void prove(RaftPeer joining) throws IOException {
+        public void prove(JoinRequest request) throws IOException {
             if (!provesTheSecret) {
-                throw new IOException(joining.getId() + " has another secret");
+                throw new IOException(request.peer().getId() + " has another secret");
             }
         }
 
