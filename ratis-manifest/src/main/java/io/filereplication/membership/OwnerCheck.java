@@ -130,7 +130,9 @@ public record OwnerCheck(
                 : "Nothing was changed. If this machine is that member, restore its name in the settings."
                         + " If the directory is a copy, move it away, and treat " + name()
                         + " as a node that has lost its log. To rename the member, remove " + owner.id()
-                        + " from the group, move the directory away, and let " + name() + " join";
+                        + " from the group, move the directory away, and let " + name() + " join. If " + owner.id()
+                        + " is the only voter, keep the directory instead, and recover this node with its new settings:"
+                        + " see 'Recover from the permanent loss of the quorum' in the runbook";
         return Code.LOG_LOST
                 .problem("The Raft directory " + directory + " belongs to " + owner + ", but this node is " + name()
                         + ", and must not vote with the log of another member. " + waysOut)

@@ -99,6 +99,19 @@ class CopiedDirectoryTest {
         assertThat(n2.data().resolve("files")).isEmptyDirectory();
     }
 
+    @Test
+    void theOnlyVoterCanBeRenamedAsTheMessageSays() throws Exception {
+        EmbeddedMember original = member("n1");
+        bootstrap(original);
+        EmbeddedMember renamed = renamed(original, "n2");
+
+        assertThat(fr(renamed, "node").err())
+                .contains("If n1 is the only voter, keep the directory instead", "in the runbook");
+        fr(renamed, "member", "recover", "--force").succeeds();
+
+        assertWorks(configured("node.machine", renamed));
+    }
+
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     void aGeneratedIdStaysWithItsMachine(boolean isOfEarlierRelease) throws Exception {
