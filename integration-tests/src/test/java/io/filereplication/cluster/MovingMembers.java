@@ -46,6 +46,7 @@ import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.TimeDuration;
 import org.awaitility.Awaitility;
 import org.awaitility.core.ConditionFactory;
+import org.slf4j.LoggerFactory;
 
 /**
  * The program of {@link MovingMembersIT}: three members with the names {@code n1.example} to {@code n3.example}. Like
@@ -83,7 +84,7 @@ final class MovingMembers {
             new MovingMembers(Kind.valueOf(arguments[0]), Path.of(arguments[1])).run();
             status = 0;
         } catch (Exception | AssertionError e) {
-            e.printStackTrace();
+            LoggerFactory.getLogger(MovingMembers.class).error("The scenario has failed", e);
         } finally {
             System.exit(status);
         }
