@@ -1,6 +1,7 @@
 package io.filereplication.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileChange;
@@ -34,6 +35,8 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.server.GrpcServicesImpl;
 import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -43,6 +46,7 @@ import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.util.ProtoUtils;
 import org.apache.ratis.util.TimeDuration;
 import org.awaitility.Awaitility;
 import org.awaitility.core.ConditionFactory;
@@ -138,7 +142,12 @@ final class MovingMembers {
         await("n3 reaches n2 at the address of n1")
                 .until(() -> String.valueOf(overview(3).silent().get(NodeId.of("n1")))
                         .contains("n2"));
+        await("n1 reaches itself at the address of n2")
+                .untilAsserted(() ->
+                        assertThatThrownBy(() -> requestVote(1, 2)).hasStackTraceContaining("n1 has this address now"));
+        Object toItself = channels(1, 2);
         publish("12 n1", "11 n2", "23 n3");
+        await("n1 replaces its connection to itself").until(() -> channels(1, 2) != toItself);
 
         for (int member = 1; member <= 3; member++) {
             awaitHealthy(member);
@@ -282,6 +291,22 @@ final class MovingMembers {
     private Object channels(int from, int to) throws IOException {
         var rpc = (GrpcServicesImpl) running.get(from).server().getServerRpc();
         return rpc.getProxies().getProxy(peer(to).getId());
+    }
+
+    /** Sends a pre-vote, as a member does that starts without a leader. */
+    private void requestVote(int from, int to) throws IOException {
+        Running sender = running.get(from);
+        var header = RaftRpcRequestProto.newBuilder()
+                .setRequestorId(peer(from).getId().toByteString())
+                .setReplyId(peer(to).getId().toByteString())
+                .setRaftGroupId(
+                        ProtoUtils.toRaftGroupIdProtoBuilder(sender.files().id()));
+        sender.server()
+                .getServerRpc()
+                .requestVote(RequestVoteRequestProto.newBuilder()
+                        .setServerRequest(header)
+                        .setPreVote(true)
+                        .build());
     }
 
     /** Makes {@code member} the leader of all groups. */

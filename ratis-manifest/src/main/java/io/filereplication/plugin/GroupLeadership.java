@@ -197,14 +197,19 @@ final class GroupLeadership implements Succession.Raft {
                 (id, isStalled) -> staleConnections.test(division, RaftIds.peerId(id), isStalled));
     }
 
-    /** Keeps the addresses of all members at hand, because the name server may be down when they are needed. */
+    /**
+     * Keeps the addresses of all members at hand, because the name server may be down when they are needed. This node
+     * counts too, because it may have got the former address of another member, and have connected to itself.
+     */
     private void watchNames(RaftServer.Division division) {
+        List<RaftPeer> all = members.all();
+        if (all.size() < 2) {
+            return;
+        }
         AddressBook addresses = AddressBook.in(parameters);
-        for (RaftPeer member : members.all()) {
-            if (!member.getId().equals(division.getId())) {
-                staleConnections.watch(division, member);
-                Optional.ofNullable(addresses.addressOf(member)).ifPresent(context.node().hostNames::watch);
-            }
+        for (RaftPeer member : all) {
+            staleConnections.watch(division, member);
+            Optional.ofNullable(addresses.addressOf(member)).ifPresent(context.node().hostNames::watch);
         }
     }
 
