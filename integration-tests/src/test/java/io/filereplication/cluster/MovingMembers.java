@@ -142,6 +142,10 @@ final class MovingMembers {
         await("n3 reaches n2 at the address of n1")
                 .until(() -> String.valueOf(overview(3).silent().get(NodeId.of("n1")))
                         .contains("n2"));
+        // A member notices only the moves after its first round of probes.
+        await("n1 has probed the others")
+                .until(() -> running.get(1).files().members().here().problems().stream()
+                        .anyMatch(problem -> problem.contains("n3 cannot connect")));
         await("n1 reaches itself at the address of n2")
                 .untilAsserted(() ->
                         assertThatThrownBy(() -> requestVote(1, 2)).hasStackTraceContaining("n1 has this address now"));

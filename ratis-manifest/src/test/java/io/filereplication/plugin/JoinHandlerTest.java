@@ -196,11 +196,19 @@ final class JoinHandlerTest {
 
     @Test
     void aMemberIsReplacedIfOneCopyOfAFilteredFileRemains() {
-        group.filtered.addAll(List.of(NodeId.of("n1"), NodeId.of("n2")));
-        assertThat(handle(peer("n3-new", "n3")).state()).contains("hot/a must be on 2", "is on 0");
+        group.filtered.add(NodeId.of("n2"));
 
-        group.filtered.remove(NodeId.of("n1"));
         handle(peer("n3-new", "n3"));
+
+        assertThat(voters()).containsExactly("n1", "n2", "n3-new");
+    }
+
+    @Test
+    void aMemberIsReplacedAtItsAddressAlthoughItsLostDiskHadTheOnlyCopy() {
+        group.filtered.addAll(List.of(NodeId.of("n1"), NodeId.of("n2")));
+
+        handle(peer("n3-new", "n3"));
+
         assertThat(voters()).containsExactly("n1", "n2", "n3-new");
     }
 
