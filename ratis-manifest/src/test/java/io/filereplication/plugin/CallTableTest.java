@@ -765,6 +765,7 @@ class CallTableTest {
         private boolean readsAbsentFile() {
             return !hasFiles
                     && (row.methods().contains(".open(")
+                            || row.methods().contains(".link(")
                             || row.methods().contains("DeletedFile")
                             || (isBefore && row.methods().contains("view(String,Path)")));
         }
