@@ -90,7 +90,7 @@ final class DiskSyncs {
 
     public static void theBytesOfAFileGetAFullSyncByDefault(Trace trace) throws Exception {
         Path file = trace.write("file", "bytes");
-        DurableFiles files = DurableFiles.LOCAL::sync;
+        DurableFiles files = path -> DurableFiles.LOCAL.sync(path); // has only the default methods
         trace.of(() -> files.syncBytes(file)).is("fsync file");
     }
 
