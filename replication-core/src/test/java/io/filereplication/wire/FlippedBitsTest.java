@@ -34,6 +34,7 @@ class FlippedBitsTest {
      *
      * @param unsignedBytes the data at the end of a frame. Its digest covers them, as {@code FetchAdversaryTest} shows
      */
+    @SuppressWarnings("ArrayRecordComponent") // never compared
     private record Delivery(byte[] message, int unsignedBytes, Receiver receiver) {
         Delivery(ByteBuffer message, Receiver receiver) {
             this(Wired.copy(message), 0, receiver);
