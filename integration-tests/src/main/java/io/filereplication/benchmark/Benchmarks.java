@@ -21,6 +21,7 @@ public final class Benchmarks {
             "views",
             "links",
             "distance",
+            "footprint",
             "groups",
             "s3",
             "release",
@@ -76,6 +77,7 @@ public final class Benchmarks {
             case "views" -> new ViewsBenchmark(workspace, report, quick).run();
             case "links" -> new LinksBenchmark(workspace, report, LinksSettings.fromProperties(quick)).run();
             case "distance" -> new DistanceBenchmark(workspace, report, quick).run();
+            case "footprint" -> new FootprintBenchmark(workspace, report, quick).run();
             case "groups" -> new GroupsBenchmark(workspace, report, quick).run();
             case "s3" -> new S3Benchmark(workspace, report, S3BenchmarkSettings.fromProperties(quick)).run();
             case "release" -> new ReleaseBenchmark(workspace, report, quick).run();

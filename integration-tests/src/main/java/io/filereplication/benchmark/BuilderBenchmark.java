@@ -302,8 +302,7 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
 
         private double cpuSeconds() {
             return servers.stream()
-                    .map(server -> ProcessHandle.of(server.pid()).orElseThrow().info())
-                    .mapToDouble(info -> info.totalCpuDuration().orElseThrow().toMillis() / 1e3)
+                    .mapToDouble(ChildProcess::cpuSeconds)
                     .average()
                     .orElseThrow();
         }

@@ -57,6 +57,10 @@ final class ChildProcess {
         return process.pid();
     }
 
+    double cpuSeconds() {
+        return process.info().totalCpuDuration().orElseThrow().toMillis() / 1e3;
+    }
+
     /** Ends the process at once, as after a power loss. */
     void kill() throws InterruptedException {
         process.destroyForcibly();
