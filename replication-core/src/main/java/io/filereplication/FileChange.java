@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <pre>{@code
  * try (FileChange change = files.change()) {
- *     change.put(FilePath.of("sales/merged.parquet"), merged, Attributes.NONE);
+ *     change.put(FilePath.of("sales/merged.parquet"), merged);
  *     change.delete(FilePath.of("sales/1.parquet")).delete(FilePath.of("sales/2.parquet"));
  *     change.commit();
  * }
@@ -46,6 +46,11 @@ public interface FileChange extends AutoCloseable {
      *     time of the source changes meanwhile. The file is then not added to the change
      */
     FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException;
+
+    /** Like {@link #put(FilePath, Path, Attributes)} with {@link Attributes#NONE}. */
+    default FileChange put(FilePath path, Path source) throws IOException, StorageException {
+        return put(path, source, Attributes.NONE);
+    }
 
     /**
      * Like {@link #put(FilePath, Path, Attributes)}, but reads the bytes from a channel up to its end. Does not close

@@ -72,6 +72,11 @@ public interface FileReplication {
     FileEntry put(FilePath path, Path source, Attributes attributes)
             throws IOException, StorageException, InterruptedException;
 
+    /** Like {@link #put(FilePath, Path, Attributes)} with {@link Attributes#NONE}. */
+    default FileEntry put(FilePath path, Path source) throws IOException, StorageException, InterruptedException {
+        return put(path, source, Attributes.NONE);
+    }
+
     /**
      * Like {@link #put(FilePath, Path, Attributes)}, but reads the bytes from a channel up to its end. Does not close
      * the channel.
@@ -226,7 +231,7 @@ public interface FileReplication {
      * Creates a directory with the files of the manifest at one log index: those whose paths begin with {@code prefix},
      * except the files that this node's {@link ReplicationFilter} excludes. Later puts and deletes do not change the
      * directory. The files are hard links under the same paths. If the prefix is a valid path and a slash, that
-     * directory exists even without files.
+     * directory exists even without files. Prefer this method to {@link #view(String, Path)}.
      *
      * <p>The index is one that this node applies during the call; call {@link #awaitCurrent} first to see all committed
      * changes. Blocks until the files of that index are on this node. This node fetches them even if later changes
@@ -260,7 +265,8 @@ public interface FileReplication {
     }
 
     /**
-     * Like {@link #view(String, Path, Duration)}, but waits only for missing files, and at most 30 s.
+     * Like {@link #view(String, Path, Duration)}, but waits only for missing files, and at most 30 s. Prefer that
+     * method, which also waits for a node that has just started, and returns the view's entries and log index.
      *
      * @return the number of files in the directory
      */

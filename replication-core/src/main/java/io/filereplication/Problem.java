@@ -11,7 +11,8 @@ import java.util.stream.Collectors;
 
 /**
  * A reason why a node or its group does not work normally. Programs decide by the code and the facts, and people read
- * the sentence, whose words can change with every version.
+ * the sentence, whose words can change with every version. Use this type in your own code. {@code RaftHealth.Problem}
+ * only wraps it for a liveness probe.
  *
  * <pre>{@code
  * Code.DISK_FULL.problem("3 missing files do not fit on this disk: free some space").with("files", 3)

@@ -63,7 +63,7 @@ public final class Catalogue {
                     r -> r.readiness().caughtUpIndex()),
             gauge(
                     "problem",
-                    "1 if this node removes no files because they belong to a different history from the manifest",
+                    "1 if this node removes no files because they belong to a different history from the manifest. For other problems, see the rules in alerts.yml",
                     "Page if it is 1: the Raft directory was lost, or the storage root belongs to another cluster. The status says which",
                     r -> r.readiness().problem() ? 1 : 0),
             gauge(

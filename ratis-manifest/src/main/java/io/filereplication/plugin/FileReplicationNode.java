@@ -83,7 +83,7 @@ public final class FileReplicationNode implements AutoCloseable {
      *
      * <p>Before a bootstrap, the node queries the other listed members, after this method has returned. If one of them
      * already has the group without this node, then this node {@linkplain Builder#setJoining joins} it, or else takes
-     * part in nothing, and {@link #refusal} says why. Members that do not reply delay the decision by 30 s. If a member
+     * part in nothing, and {@link #refused} says why. Members that do not reply delay the decision by 30 s. If a member
      * has the group with this node, but no leader, the decision waits for a leader.
      *
      * <p>A node whose Raft directory is older than it was does not vote until a leader has brought it up to date. Its
@@ -96,10 +96,11 @@ public final class FileReplicationNode implements AutoCloseable {
     }
 
     /**
-     * The reason why this node takes part in nothing, with the way out. Another start with the same settings does not
-     * help. Empty if the node takes part in the group, also after the group has added it, is joining it, or has not
-     * decided yet.
+     * The sentence of {@link #refused}.
+     *
+     * @deprecated use {@code refused().map(Refusal::sentence)}
      */
+    @Deprecated
     public Optional<String> refusal() {
         return refused().map(Refusal::sentence);
     }
@@ -120,7 +121,11 @@ public final class FileReplicationNode implements AutoCloseable {
         }
     }
 
-    /** Like {@link #refusal}, for programs. */
+    /**
+     * The reason why this node takes part in nothing, with the way out. Another start with the same settings does not
+     * help. Empty if the node takes part in the group, also after the group has added it, is joining it, or has not
+     * decided yet.
+     */
     public Optional<Refusal> refused() {
         return running.rejection()
                 .flatMap(standing -> Optional.ofNullable(standing.problem())

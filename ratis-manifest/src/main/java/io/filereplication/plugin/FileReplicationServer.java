@@ -133,9 +133,10 @@ public final class FileReplicationServer implements AutoCloseable {
     }
 
     /**
-     * Returns this server for code that expects a {@link RaftServer}. Its {@code start} and {@code close} are those of
-     * this object. {@code getGroupIds}, {@code getGroups} and {@code getGroupList} show only the groups that have a
-     * state machine of the application. All other calls go to {@link #server()}. Always returns the same object.
+     * Returns this server for code that expects a {@link RaftServer}. Prefer it to {@link #server()}. Its {@code start}
+     * and {@code close} are those of this object. {@code getGroupIds}, {@code getGroups} and {@code getGroupList} show
+     * only the groups that have a state machine of the application. All other calls go to {@link #server()}. Always
+     * returns the same object.
      *
      * <p>If you set {@link FileReplicationConfigKeys#REMOVE_TIMEOUT_KEY}, the blocking {@code groupManagement} waits
      * after it has removed a group that no longer listed this server, for as long as the files are moving away. The
@@ -149,7 +150,10 @@ public final class FileReplicationServer implements AutoCloseable {
         return ofApplication;
     }
 
-    /** The Ratis server, with the file groups. This object starts and closes it. See also {@link #asRaftServer()}. */
+    /**
+     * The underlying Ratis server. Use {@link #asRaftServer()} instead, unless you need to list the file groups too. Do
+     * not start or close the result, because this object does that.
+     */
     public RaftServer server() {
         return owned.server;
     }

@@ -146,15 +146,15 @@ public final class ReplicatedGroup {
      * Returns true if this node has applied everything that was committed before its process started, and has every
      * file that was missing then. False after an installed snapshot until its files are here, while this node does not
      * follow the log, and while its disk hangs or fails. Newer files can be missing. Takes no lock.
-     * {@link io.filereplication.FileEvents#onReadinessChanged} reports changes.
+     * {@link io.filereplication.FileEvents#onReadinessChanged} reports changes. Use this method for a readiness probe.
      */
     public boolean fullyCaughtUp() {
         return parts.files.puller.fullyCaughtUp();
     }
 
     /**
-     * Returns true once the manifest and the disk have been compared, and stays true. Files can still be missing. Takes
-     * no lock.
+     * Returns true once the manifest and the disk have been compared, and stays true. Files can still be missing, so
+     * use {@link #fullyCaughtUp} to decide whether this node is ready. Takes no lock.
      */
     public boolean catchUpCompleted() {
         return parts.files.puller.catchUpCompleted();

@@ -80,7 +80,8 @@ public final class RaftHealth {
     }
 
     /**
-     * A reason why this node does not follow the log of its group.
+     * A reason why this node does not follow the log of its group. Use {@code needsRestart} for a liveness probe, and
+     * the {@link io.filereplication.Problem} in {@code details} for everything else.
      *
      * @param sentence the cause and the way out, without a full stop
      * @param needsRestart true if only a restart of the process helps

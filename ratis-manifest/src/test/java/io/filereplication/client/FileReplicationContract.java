@@ -139,6 +139,23 @@ abstract class FileReplicationContract {
     }
 
     @Test
+    void aPutWithoutAttributesReplacesTheFileAndItsAttributes() throws Exception {
+        FilePath alone = files().put(FilePath.of("plain/a"), source("old"), HOT).path();
+        FilePath inChange =
+                files().put(FilePath.of("plain/b"), source("old"), HOT).path();
+
+        assertThat(files().put(alone, source("first")).attributes()).isEqualTo(Attributes.NONE);
+        try (FileChange change = files().change()) {
+            assertThat(change.put(inChange, source("second")).commit())
+                    .extracting(FileEntry::attributes)
+                    .containsExactly(Attributes.NONE);
+        }
+
+        assertThat(text("plain/a")).isEqualTo("first");
+        assertThat(text("plain/b")).isEqualTo("second");
+    }
+
+    @Test
     void aPutFileIsRegisteredAndReadable() throws Exception {
         FileEntry entry = files().put(FilePath.of("put/a"), source("some text"), HOT);
 

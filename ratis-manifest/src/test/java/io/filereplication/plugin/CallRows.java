@@ -168,6 +168,11 @@ final class CallRows {
 
     private void addWrites() {
         add(
+                "FileReplication.put(FilePath,Path)",
+                Needs.HOLDER,
+                cell -> cell.files().put(cell.path(), cell.subject().source()),
+                Trait.PUTS);
+        add(
                 "FileReplication.put(FilePath,Path,Attributes)",
                 Needs.HOLDER,
                 cell -> cell.files().put(cell.path(), cell.subject().source(), NONE),
@@ -224,6 +229,11 @@ final class CallRows {
     }
 
     private void addSteps() {
+        add(
+                "FileChange.put(FilePath,Path)",
+                Needs.DISK,
+                cell -> cell.draft(
+                        change -> change.put(cell.path(), cell.subject().source())));
         add(
                 "FileChange.put(FilePath,Path,Attributes)",
                 Needs.DISK,

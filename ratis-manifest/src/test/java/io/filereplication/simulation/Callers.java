@@ -376,6 +376,7 @@ final class Callers {
     private void put(Calls calls, FilePath path) {
         byte[] content = content();
         Attributes attributes = attributes();
+        boolean isPlain = attributes.equals(Attributes.NONE);
         int how = faults.below(8);
         judge(calls, "put", request -> {
             FileReplication files = calls.api();
@@ -388,7 +389,11 @@ final class Callers {
             };
             if (how == 0) {
                 try (FileChange change = files.change()) {
-                    change.put(path, world.fileWith(content), attributes);
+                    if (isPlain) {
+                        change.put(path, world.fileWith(content));
+                    } else {
+                        change.put(path, world.fileWith(content), attributes);
+                    }
                     return awaitOrCancel(calls, change.commitAsync(), onCancel);
                 }
             }
@@ -396,7 +401,10 @@ final class Callers {
                     switch (how) {
                         case 1, 2, 3 ->
                             awaitOrCancel(calls, files.putAsync(path, world.fileWith(content), attributes), onCancel);
-                        case 4 -> files.put(path, world.fileWith(content), attributes);
+                        case 4 ->
+                            isPlain
+                                    ? files.put(path, world.fileWith(content))
+                                    : files.put(path, world.fileWith(content), attributes);
                         default -> files.put(path, source, attributes);
                     });
         });
