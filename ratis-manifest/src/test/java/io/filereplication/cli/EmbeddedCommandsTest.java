@@ -8,13 +8,12 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.EmbeddedMember;
 import io.filereplication.plugin.FileReplicationNode;
-import io.filereplication.plugin.FileReplicationServer;
+import io.filereplication.plugin.LocalCluster;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
@@ -23,11 +22,10 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -37,23 +35,13 @@ import org.junit.jupiter.params.provider.ValueSource;
 class EmbeddedCommandsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final RaftGroupId id = RaftGroupId.randomId();
-    private final Map<EmbeddedMember, FileReplicationServer> running = new HashMap<>();
-
-    @AfterEach
-    void stop() {
-        running.values().forEach(FileReplicationServer::close);
-        running.clear();
-    }
-
-    private void start(EmbeddedMember member, FileReplicationServer.Builder builder) throws IOException {
-        FileReplicationServer server = builder.build();
-        running.put(member, server);
-        server.start();
-    }
+    private final Path directory = cluster.directory();
+    private final RaftGroupId id = cluster.id();
+    private final EmbeddedMember n1 = cluster.member("n1");
+    private final EmbeddedMember n2 = cluster.member("n2");
 
     private static Said fr(EmbeddedMember member, Object... words) {
         List<String> arguments = new ArrayList<>();
@@ -65,8 +53,7 @@ class EmbeddedCommandsTest {
     }
 
     private void put(EmbeddedMember member, String path) throws IOException {
-        fr(member, "put", Files.writeString(directory.resolve("source"), path), path)
-                .succeeds();
+        fr(member, "put", cluster.source(path), path).succeeds();
     }
 
     private static void awaitHealthy(EmbeddedMember member) {
@@ -77,17 +64,15 @@ class EmbeddedCommandsTest {
 
     @Test
     void anOperatorRestoresFilesAndRecoversFromTheLossOfTheQuorum() throws Exception {
-        EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
-        EmbeddedMember n2 = EmbeddedMember.of("n2", directory);
         RaftGroup group = RaftGroup.valueOf(id, n1.peer(), n2.peer());
         // The command must find the log in the second directory too.
         RaftProperties ofFirst = n1.properties();
         RaftServerConfigKeys.setStorageDir(
                 ofFirst, List.of(directory.resolve("other").toFile(), n1.raft().toFile()));
-        start(n1, n1.builder(group));
-        start(n2, n2.builder(group));
+        cluster.start(n1.builder(group));
+        cluster.start(n2.builder(group));
         awaitHealthy(n1);
-        String ofFiles = running.get(n1).group(id).id().getUuid().toString();
+        String ofFiles = cluster.server(n1).group(id).id().getUuid().toString();
         assertThat(fr(n2, "status", "--json").out()).contains(ofFiles);
 
         put(n1, "a");
@@ -104,15 +89,15 @@ class EmbeddedCommandsTest {
         fr(n1, "verify").succeeds();
         assertThat(fr(n1, "member", "recover").err()).contains("stop the node first");
 
-        stop();
+        cluster.stopAll();
         Trees.delete(n2.raft().resolve(ofFiles));
         n1.builder(group).setProperties(ofFirst).build().close();
         assertThat(fr(n1, "member", "recover").succeeds().out()).contains("n1, n2", "files       2", "Nothing was");
         assertThat(fr(n1, "member", "recover", "--force").succeeds().out())
                 .contains("without the directory " + ofFiles, "the application's groups must stay");
-        start(n1, n1.builder(group));
+        cluster.start(n1.builder(group));
         put(n1, "c");
-        start(n2, n2.builder(group));
+        cluster.start(n2.builder(group));
 
         await().atMost(TIMEOUT)
                 .untilAsserted(
@@ -130,9 +115,7 @@ class EmbeddedCommandsTest {
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     void theRecoveryOfANodeNamesNoGroupsOfAnApplication(boolean opensTheSocketItself) throws Exception {
-        EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
-        Map<String, String> settings =
-                Map.of("node.id", "n1", "node.peers", "n1=" + n1.peer().getAddress() + ":" + n1.dataPort());
+        Map<String, String> settings = Map.of("node.id", "n1", "node.peers", n1.entry());
         Path control = opensTheSocketItself ? directory.resolve("control") : n1.data();
         try (FileReplicationNode node =
                 FileReplicationNode.newBuilder().configure(n1.data(), settings).build()) {
@@ -152,11 +135,9 @@ class EmbeddedCommandsTest {
 
     @Test
     void anOperatorChangesFilesAndAddsAServerToFilesThatDoNotFollow() throws Exception {
-        EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
-        EmbeddedMember n2 = EmbeddedMember.of("n2", directory);
         RaftGroup group = RaftGroup.valueOf(id, n1.peer());
-        start(n1, n1.builder(group).followMembers(false));
-        start(n2, n2.builder(RaftGroup.valueOf(id)).followMembers(false));
+        cluster.start(n1.builder(group).followMembers(false));
+        cluster.start(n2.builder(RaftGroup.valueOf(id)).followMembers(false));
         awaitHealthy(n1);
         Path source = Files.createDirectory(directory.resolve("tree"));
         Files.writeString(source.resolve("a"), "synced");
@@ -177,8 +158,7 @@ class EmbeddedCommandsTest {
         }
         // The runbook's rule for a stop needs the exit code, because a new server knows no members of the files.
         assertThat(fr(n2, "status", "--check").code()).isEqualTo(ExitCode.NOT_WELL.number());
-        fr(n1, "member", "add", "n2=" + n2.peer().getAddress() + ":" + n2.dataPort(), "--wait", "90s")
-                .succeeds();
+        fr(n1, "member", "add", n2.entry(), "--wait", "90s").succeeds();
 
         awaitHealthy(n2);
         Path view = directory.resolve("view");
@@ -191,14 +171,12 @@ class EmbeddedCommandsTest {
 
     @Test
     void aRecoveryThatCouldLoseSomethingIsRejected() throws Exception {
-        EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
         RaftGroup group = RaftGroup.valueOf(id, n1.peer());
         n1.builder(group)
                 .configureGroups(settings -> settings.withFilter((path, attributes) -> false))
                 .build()
                 .close();
         Said filtered = fr(n1, "member", "recover", "--force");
-        EmbeddedMember n2 = EmbeddedMember.of("n2", directory);
         n2.builder(RaftGroup.valueOf(id, n2.peer()))
                 .configureGroups(settings -> settings.withManifest(new Manifest(id)))
                 .build()
@@ -212,11 +190,10 @@ class EmbeddedCommandsTest {
 
     @Test
     void aDirectoryThatWasCopiedOrMovedNeedsItsPaths() throws Exception {
-        EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
-        start(n1, n1.builder(RaftGroup.valueOf(id, n1.peer())));
+        cluster.start(n1.builder(RaftGroup.valueOf(id, n1.peer())));
         put(n1, "a");
-        stop();
-        EmbeddedMember copy = EmbeddedMember.of("copy", directory);
+        cluster.stopAll();
+        EmbeddedMember copy = cluster.member("copy");
         Files.copy(n1.data().resolve("control.properties"), copy.data().resolve("control.properties"));
         assertThat(fr(copy, "member", "recover", "--force").err()).contains("was written in", "--files and --raft");
 
@@ -231,20 +208,19 @@ class EmbeddedCommandsTest {
 
     @Test
     void aSurvivorWithoutItsLogNeedsItsAddress() throws Exception {
-        EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
         RaftGroup group = RaftGroup.valueOf(id, n1.peer());
-        start(n1, n1.builder(group));
+        cluster.start(n1.builder(group));
         put(n1, "a");
-        String ofFiles = running.get(n1).group(id).id().getUuid().toString();
-        stop();
+        String ofFiles = cluster.server(n1).group(id).id().getUuid().toString();
+        cluster.stopAll();
         Trees.delete(n1.raft().resolve(ofFiles));
 
         assertThat(fr(n1, "member", "recover", "--force").err()).contains("has no address of n1", ofFiles);
-        String peer = "n1=" + n1.peer().getAddress() + ":" + n1.dataPort();
+        String peer = n1.entry();
         fr(n1, "member", "recover", "--force", "--id", "n1", "--peer", peer, "--group", ofFiles, "--raft", n1.raft())
                 .succeeds();
 
-        start(n1, n1.builder(group));
+        cluster.start(n1.builder(group));
         put(n1, "b");
         assertThat(fr(n1, "get", "a", "-").succeeds().out()).isEqualTo("a");
     }

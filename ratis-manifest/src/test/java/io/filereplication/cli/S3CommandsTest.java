@@ -4,9 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.config.NodeKeys;
-import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.ExitCode;
+import io.filereplication.plugin.LocalCluster;
 import io.filereplication.s3.Call;
 import io.filereplication.testing.FreePorts;
 import java.net.InetAddress;
@@ -18,7 +17,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -36,35 +35,23 @@ class S3CommandsTest {
 
     private static Path keys;
     private static int port;
-    private static RunningNode node;
+
+    @AutoClose
+    private static final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
     @BeforeAll
     static void startNode() throws Exception {
-        Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
-                .succeeds();
         keys = Files.writeString(Files.createTempFile(home, "keys", ""), KEYS);
         port = FreePorts.next();
-        node = RunningNode.start(ProcessSettings.of(
+        cluster.startFrNode(
                 home,
                 Map.of(
-                        NodeKeys.ID,
-                        "n1",
-                        NodeKeys.PEERS,
-                        "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next(),
-                        NodeKeys.HTTP,
-                        ProcessSettings.OFF,
                         NodeKeys.S3,
                         "127.0.0.1:" + port,
                         NodeKeys.S3_KEYS,
                         keys.toString(),
                         NodeKeys.S3_DOMAINS,
-                        "s3.test")));
-        awaitStatus(ExitCode.OK);
-    }
-
-    @AfterAll
-    static void stopNode() {
-        node.close();
+                        "s3.test"));
     }
 
     private static void awaitStatus(ExitCode code) {

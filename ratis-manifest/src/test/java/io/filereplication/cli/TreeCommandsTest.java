@@ -2,17 +2,13 @@ package io.filereplication.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assumptions.assumeThat;
-import static org.awaitility.Awaitility.await;
 
-import io.filereplication.config.NodeKeys;
-import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ControlSocket;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.node.control.proto.ControlProtocol.ViewProto;
-import io.filereplication.testing.FreePorts;
+import io.filereplication.plugin.LocalCluster;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -24,7 +20,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
-import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -45,29 +41,12 @@ class TreeCommandsTest {
     @TempDir
     Path work;
 
-    private static RunningNode node;
+    @AutoClose
+    private static final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
     @BeforeAll
     static void startNode() throws Exception {
-        Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
-                .succeeds();
-        node = RunningNode.start(ProcessSettings.of(
-                home,
-                Map.of(
-                        NodeKeys.ID,
-                        "n1",
-                        NodeKeys.PEERS,
-                        "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next(),
-                        NodeKeys.HTTP,
-                        ProcessSettings.OFF)));
-        await("the node is ready")
-                .atMost(TIMEOUT)
-                .until(() -> ask("status", "--check").code() == 0);
-    }
-
-    @AfterAll
-    static void stopNode() {
-        node.close();
+        cluster.startFrNode(home, Map.of());
     }
 
     private static Said ask(String... arguments) {

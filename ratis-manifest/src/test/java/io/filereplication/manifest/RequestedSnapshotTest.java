@@ -4,28 +4,24 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.NodeId;
-import io.filereplication.testing.FreePorts;
-import java.nio.file.Path;
+import io.filereplication.plugin.EmbeddedMember;
+import io.filereplication.plugin.LocalCluster;
 import java.time.Duration;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
-import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.SnapshotManagementRequest;
 import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.server.RaftServerConfigKeys;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 /** An operator's request for a snapshot, on a real Ratis server. */
 @Tag("slow")
@@ -33,12 +29,10 @@ final class RequestedSnapshotTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
     private static final RaftGroupId GROUP = RaftGroupId.valueOf(ManifestFixture.GROUP.value());
 
-    private final int port = FreePorts.next();
-    private final RaftPeer self =
-            RaftPeer.newBuilder().setId("n1").setAddress("127.0.0.1:" + port).build();
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    @TempDir
-    Path directory;
+    private final EmbeddedMember self = cluster.member("n1");
 
     @Test
     void aFirstSnapshotOnASlowDiskDoesNotHoldUpApplyAndIsReportedWhenItIsWritten() throws Exception {
@@ -52,8 +46,9 @@ final class RequestedSnapshotTest {
                         syncEnded.join();
                     }
                 });
-        try (RaftServer server = serverWith(machine)) {
-            server.start();
+        try (RaftServer server =
+                cluster.start(self.ratisBuilder(self.plainProperties(), new Parameters(), id -> machine)
+                        .setGroup(RaftGroup.valueOf(GROUP, self.peer())))) {
             DivisionInfo division = server.getDivision(GROUP).getInfo();
             await().atMost(TIMEOUT).until(division::isLeaderReady);
             applyAnEntry(server, "n1");
@@ -63,7 +58,7 @@ final class RequestedSnapshotTest {
             CompletableFuture<RaftClientReply> reply =
                     server.snapshotManagementAsync(SnapshotManagementRequest.newCreate(
                             ClientId.randomId(),
-                            self.getId(),
+                            self.id(),
                             GROUP,
                             1,
                             Duration.ofHours(1).toMillis(),
@@ -84,7 +79,7 @@ final class RequestedSnapshotTest {
     private void applyAnEntry(RaftServer server, String writer) throws Exception {
         RaftClientRequest request = RaftClientRequest.newBuilder()
                 .setClientId(ClientId.randomId())
-                .setServerId(self.getId())
+                .setServerId(self.id())
                 .setGroupId(GROUP)
                 .setType(RaftClientRequest.writeRequestType())
                 .setMessage(Message.valueOf(LogEntries.open(NodeId.of(writer), ManifestFixture.PROCESS, Session.NONE)))
@@ -92,18 +87,5 @@ final class RequestedSnapshotTest {
         assertThat(server.submitClientRequestAsync(request))
                 .succeedsWithin(TIMEOUT)
                 .matches(RaftClientReply::isSuccess);
-    }
-
-    private RaftServer serverWith(ManifestStateMachine machine) throws Exception {
-        RaftProperties properties = new RaftProperties();
-        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
-        GrpcConfigKeys.Server.setPort(properties, port);
-        RaftServerConfigKeys.setStorageDir(properties, List.of(directory.toFile()));
-        return RaftServer.newBuilder()
-                .setServerId(self.getId())
-                .setGroup(RaftGroup.valueOf(GROUP, self))
-                .setProperties(properties)
-                .setStateMachine(machine)
-                .build();
     }
 }

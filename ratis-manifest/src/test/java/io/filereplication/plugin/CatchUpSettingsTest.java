@@ -6,7 +6,6 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.Attributes;
 import io.filereplication.FileChange;
 import io.filereplication.FilePath;
-import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.workaround.CacheEvictionFix;
 import java.io.Closeable;
 import java.io.IOException;
@@ -24,7 +23,6 @@ import java.util.stream.IntStream;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.GrpcFactory;
 import org.apache.ratis.grpc.server.GrpcLogAppender;
@@ -46,13 +44,11 @@ import org.apache.ratis.server.leader.LeaderState;
 import org.apache.ratis.server.leader.LogAppender;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
-import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -61,20 +57,13 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Tag("long")
 class CatchUpSettingsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
-    private static final ClusterSecrets SECRETS = ClusterSecrets.of("test", new byte[32]);
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final RaftGroupId id = RaftGroupId.randomId();
+    private final Path directory = cluster.directory();
+    private final RaftGroupId id = cluster.id();
     private final List<Member> members = new ArrayList<>();
-
-    @AfterEach
-    void stopAll() throws IOException {
-        for (Member member : members) {
-            member.stop();
-        }
-    }
 
     @Test
     void aNewMemberGetsTheFilesOfAnApplicationWithItsOwnTransferAndRpcType() throws Exception {
@@ -89,8 +78,7 @@ class CatchUpSettingsTest {
         purge(List.of(first));
 
         added.startServer(List.of());
-        var request =
-                new SetConfigurationRequest(ClientId.randomId(), first.peer().getId(), id, 0, peers());
+        var request = new SetConfigurationRequest(ClientId.randomId(), first.place.id(), id, 0, peers());
         assertThat(first.server.setConfiguration(request).isSuccess()).isTrue();
 
         added.awaitFile("missed");
@@ -108,8 +96,7 @@ class CatchUpSettingsTest {
         createMembers(3, (member, properties) -> {
             Log.Appender.setInstallSnapshotEnabled(properties, isRatisTransferOn);
             properties.set(
-                    RaftServerConfigKeys.STORAGE_DIR_KEY,
-                    "./" + relative + "/bin/../raft-" + member.peer().getId() + "/ ");
+                    RaftServerConfigKeys.STORAGE_DIR_KEY, "./" + relative + "/bin/../raft-" + member.place.id() + "/ ");
         });
         startServers();
         Member behind = leaveOneBehind();
@@ -158,7 +145,7 @@ class CatchUpSettingsTest {
         createMembers(3, (member, properties) -> Log.Appender.setInstallSnapshotEnabled(properties, false));
         startServers();
         Member behind = leaveOneBehind();
-        stopAll();
+        cluster.stopAll();
 
         for (Member member : members) {
             RaftConfigKeys.Rpc.setType(member.properties, SupportedRpcType.NETTY);
@@ -206,9 +193,9 @@ class CatchUpSettingsTest {
         behind.awaitFile("missed");
     }
 
-    private void createMembers(int count, BiConsumer<Member, RaftProperties> settings) throws IOException {
+    private void createMembers(int count, BiConsumer<Member, RaftProperties> settings) {
         for (int i = 1; i <= count; i++) {
-            Member member = new Member(EmbeddedMember.of("n" + i, directory));
+            Member member = new Member(cluster.member("n" + i));
             settings.accept(member, member.properties);
             members.add(member);
         }
@@ -285,60 +272,39 @@ class CatchUpSettingsTest {
         }
 
         void startServer(List<RaftPeer> peers) throws IOException {
-            FileReplicationServer built = place.builder(RaftGroup.valueOf(id, peers))
+            FileReplicationServer built = cluster.start(place.builder(RaftGroup.valueOf(id, peers))
                     .setProperties(properties)
-                    .setStateMachineRegistry(any -> new Application())
-                    .configurePlugin(plugin -> plugin.setSecrets(SECRETS))
-                    .build();
+                    .setStateMachineRegistry(any -> new Application()));
             running = built::close;
-            built.start();
             server = built.server();
             group = built.group(id);
         }
 
         void startPlugin(BiConsumer<RaftProperties, Parameters> afterPlugin) throws Exception {
-            RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
-            NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
-            NettyConfigKeys.DataStream.setPort(properties, place.dataPort());
-            Log.setAppendEntriesComposeEnabled(properties, false);
+            place.prepareForPlugin(properties);
             Parameters parameters = new Parameters();
             setOwnCustomizer(parameters);
-            FileReplicationPlugin plugin = FileReplicationPlugin.newBuilder()
-                    .setServerId(peer().getId())
-                    .setProperties(properties)
-                    .setParameters(parameters)
-                    .setSecrets(SECRETS)
-                    .addGroupBeside(GroupSettings.of(id, files()))
+            FileReplicationPlugin plugin = place.pluginBuilder(properties, parameters)
+                    .addGroupBeside(GroupSettings.of(id, place.files()))
                     .build();
             afterPlugin.accept(properties, parameters);
-            server = RaftServer.newBuilder()
-                    .setServerId(peer().getId())
+            server = place.ratisBuilder(properties, parameters, plugin.registry(any -> new Application()))
                     .setGroup(RaftGroup.valueOf(id, peers()))
-                    .setProperties(properties)
-                    .setParameters(parameters)
-                    .setStateMachineRegistry(plugin.registry(any -> new Application()))
-                    .setOption(RaftStorage.StartupOption.RECOVER)
                     .build();
             running = () -> {
                 plugin.close();
                 CacheEvictionFix.close(server);
             };
+            cluster.closeLater(this::stop);
             server.start();
             plugin.start(server);
             group = plugin.group(id);
         }
 
         void startNode() throws IOException {
-            FileReplicationNode node = FileReplicationNode.newBuilder()
-                    .setPeer(peer())
-                    .setGroup(RaftGroup.valueOf(id, peers()))
-                    .setProperties(properties)
-                    .setSecrets(SECRETS)
-                    .setStorageRoot(files())
-                    .setRaftDirectory(place.raft())
-                    .build();
+            FileReplicationNode node = cluster.start(
+                    place.nodeBuilder(RaftGroup.valueOf(id, peers())).setProperties(properties));
             running = node::close;
-            node.start();
             server = node.server();
             group = node.group();
         }
@@ -347,18 +313,13 @@ class CatchUpSettingsTest {
             running.close();
         }
 
-        Path files() {
-            return place.data().resolve("files");
-        }
-
         void put(String path) throws Exception {
-            await().atMost(TIMEOUT).until(group::fullyCaughtUp);
-            group.files().put(FilePath.of(path), Files.writeString(directory.resolve("source"), path), Attributes.NONE);
+            cluster.put(group, path);
         }
 
         void awaitFile(String path) {
             await().atMost(TIMEOUT)
-                    .untilAsserted(() -> assertThat(files().resolve(path)).hasContent(path));
+                    .untilAsserted(() -> assertThat(place.files().resolve(path)).hasContent(path));
         }
     }
 

@@ -1,7 +1,6 @@
 package io.filereplication.plugin;
 
 import static io.filereplication.Attributes.NONE;
-import static java.util.stream.Collectors.joining;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -30,23 +29,19 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.FutureTask;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.util.LifeCycle;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -56,29 +51,23 @@ class ConfiguredNodeTest {
     private static final Duration BOUND = Duration.ofMinutes(2);
     private static final FilePath FILE = FilePath.of("file");
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(BOUND);
 
-    private final List<FileReplicationNode> nodes = new CopyOnWriteArrayList<>();
-    private EmbeddedMember n1;
-    private EmbeddedMember n2;
+    private final Path directory = cluster.directory();
+    private final EmbeddedMember n1 = cluster.member("n1");
+    private final EmbeddedMember n2 = cluster.member("n2");
     private Path source;
 
     @BeforeEach
-    void createMembers() throws IOException {
-        n1 = EmbeddedMember.of("n1", directory);
-        n2 = EmbeddedMember.of("n2", directory);
-        source = Files.writeString(directory.resolve("source"), "content");
-    }
-
-    @AfterEach
-    void close() {
-        nodes.parallelStream().forEach(FileReplicationNode::close);
+    void writeSource() throws IOException {
+        source = cluster.source("content");
     }
 
     @Test
     void aDirectoryAndTheKeysAreEnoughForANodeThatFrOperates() throws Exception {
-        FileReplicationNode node = start(configured(n1, List.of(n1), "node.tls", "secret ", "node.files", "other"));
+        FileReplicationNode node =
+                cluster.start(n1.configured(List.of(n1), "node.tls", "secret ", "node.files", "other"));
 
         node.files().put(FILE, source, NONE);
 
@@ -90,7 +79,7 @@ class ConfiguredNodeTest {
         assertThat(Said.run("", List.of("member", "recover", "--dir", n1.data().toString()))
                         .out())
                 .contains("node        n1");
-        assertThat(configured(n1, List.of(n1), "node.files", "other")
+        assertThat(n1.configured(List.of(n1), "node.files", "other")
                         .previewRecovery()
                         .files())
                 .isOne();
@@ -110,7 +99,7 @@ class ConfiguredNodeTest {
     })
     void aWrongKeyIsRejectedInTheWordsOfTheLibrary(String key, String value, String reason) {
         assertThatIllegalArgumentException()
-                .isThrownBy(configured(n1, List.of(n1), key, value)::build)
+                .isThrownBy(n1.configured(List.of(n1), key, value)::build)
                 .withMessageContaining(reason)
                 .withMessageNotContaining("--");
         assertThat(n1.data().resolve("raft")).doesNotExist();
@@ -119,17 +108,17 @@ class ConfiguredNodeTest {
     @Test
     void aKeyFromAnEnvironmentVariableReachesItsSetting() {
         assertThatIllegalArgumentException()
-                .isThrownBy(configured(n1, List.of(n1), "file.replication.bandwidth.in.perpeer", "fast")::build)
+                .isThrownBy(n1.configured(List.of(n1), "file.replication.bandwidth.in.perpeer", "fast")::build)
                 .withMessageContaining("file.replication.bandwidth.in.per-peer");
     }
 
     @Test
     void aMethodForWhichThereIsAKeyIsRejected() {
         assertThatIllegalArgumentException()
-                .isThrownBy(configured(n1, List.of(n1)).setJoining(true)::build)
+                .isThrownBy(n1.configured(List.of(n1)).setJoining(true)::build)
                 .withMessageContainingAll("setJoining", "node.join");
         assertThatIllegalArgumentException()
-                .isThrownBy(configured(n1, List.of(n1)).setPeer(n1.peer())::build)
+                .isThrownBy(n1.configured(List.of(n1)).setPeer(n1.peer())::build)
                 .withMessageContainingAll("setPeer", "node.machine");
     }
 
@@ -137,8 +126,8 @@ class ConfiguredNodeTest {
     void theProgramsSecretsReplaceTheFile() throws Exception {
         ClusterSecrets secrets = ClusterSecrets.fromFile(n2.data().resolve("secret"));
 
-        FileReplicationNode node =
-                build(configured(n1, List.of(n1), "node.secrets", "absent").setSecrets(secrets));
+        FileReplicationNode node = cluster.build(
+                n1.configured(List.of(n1), "node.secrets", "absent").setSecrets(secrets));
 
         assertThat(node.secretIds()).isEqualTo(secrets.ids());
     }
@@ -146,7 +135,7 @@ class ConfiguredNodeTest {
     @Test
     void theStartFailsWithoutItsControlSocket() throws Exception {
         Files.setPosixFilePermissions(n1.data(), PosixFilePermissions.fromString("rwxrwxrwx"));
-        FileReplicationNode node = build(configured(n1, List.of(n1)));
+        FileReplicationNode node = cluster.build(n1.configured(List.of(n1)));
 
         assertThatThrownBy(node::start).isInstanceOf(IOException.class).hasMessageContaining("node.socket");
         assertThat(node.server().getLifeCycleState()).isEqualTo(LifeCycle.State.CLOSED);
@@ -155,7 +144,7 @@ class ConfiguredNodeTest {
     @Test
     void aJoiningNodeWithAllPeersJoinsUnderItsId() throws Exception {
         startFirst();
-        FileReplicationNode node = start(withPeer(n2));
+        FileReplicationNode node = cluster.start(withPeer(n2));
 
         assertThat(node.files().awaitLocal(FILE, BOUND)).succeedsWithin(BOUND);
 
@@ -169,12 +158,13 @@ class ConfiguredNodeTest {
         FileReplicationNode first = startFirst();
         loseSecondDisk(first);
         CompletableFuture<FileEntry> published = new CompletableFuture<>();
-        FileReplicationNode node = build(joiningNode(n2, List.of(n1, n2)).setEvents(new FileEvents() {
-            @Override
-            public void onPublished(FileEntry entry) {
-                published.complete(entry);
-            }
-        }));
+        FileReplicationNode node =
+                cluster.build(joiningNode(n2, List.of(n1, n2)).setEvents(new FileEvents() {
+                    @Override
+                    public void onPublished(FileEntry entry) {
+                        published.complete(entry);
+                    }
+                }));
         FileReplication files = node.files();
         ReplicatedGroup group = node.group();
         CompletableFuture<Lsn> applied = new CompletableFuture<>();
@@ -238,22 +228,23 @@ class ConfiguredNodeTest {
         }
 
         node.close();
-        assertThat(build(joiningNode(n2, List.of(n1, n2))).server().getId()).hasToString(id);
+        assertThat(cluster.build(joiningNode(n2, List.of(n1, n2))).server().getId())
+                .hasToString(id);
     }
 
     @Test
     void theSameSettingsBootstrapAGroupAndReplaceALostDisk() throws Exception {
-        EmbeddedMember n3 = EmbeddedMember.of("n3", directory);
+        EmbeddedMember n3 = cluster.member("n3");
         List<EmbeddedMember> all = List.of(n1, n2, n3);
-        FileReplicationNode first = start(joiningNode(n1, all).setParameters(quickReplacement()));
-        start(joiningNode(n2, all).setParameters(quickReplacement()));
-        try (FileReplicationNode lost = start(joiningNode(n3, all))) {
+        FileReplicationNode first = cluster.start(joiningNode(n1, all).setParameters(quickReplacement()));
+        cluster.start(joiningNode(n2, all).setParameters(quickReplacement()));
+        try (FileReplicationNode lost = cluster.start(joiningNode(n3, all))) {
             await().atMost(BOUND).until(lost.group()::fullyCaughtUp);
             lost.files().put(FILE, source, NONE);
         }
         wipe(n3);
 
-        FileReplicationNode node = start(joiningNode(n3, all));
+        FileReplicationNode node = cluster.start(joiningNode(n3, all));
 
         assertThat(node.files().awaitLocal(FILE, BOUND)).succeedsWithin(BOUND);
         await().atMost(BOUND)
@@ -269,8 +260,8 @@ class ConfiguredNodeTest {
         loseSecondDisk(startFirst());
 
         for (var builder :
-                List.of(configured(n2, List.of(n1, n2), "node.join", "true", "node.id", "n2"), withPeer(n2))) {
-            try (FileReplicationNode node = start(builder)) {
+                List.of(n2.configured(List.of(n1, n2), "node.join", "true", "node.id", "n2"), withPeer(n2))) {
+            try (FileReplicationNode node = cluster.start(builder)) {
                 await().atMost(BOUND).until(() -> node.refused().isPresent());
 
                 assertThat(node.refused().orElseThrow().details().code()).isEqualTo(Problem.Code.LOG_LOST);
@@ -282,8 +273,8 @@ class ConfiguredNodeTest {
     @Test
     void aNodeThatCannotBuildItsNextServerNeedsARestart() throws Exception {
         startFirst();
-        FileReplicationNode node = build(withPeer(n2).setResolver(resolver -> {
-            if (nodes.size() > 1) {
+        FileReplicationNode node = cluster.build(withPeer(n2).setResolver(resolver -> {
+            if (cluster.nodes().size() > 1) {
                 throw new IllegalStateException("no second resolver");
             }
             return resolver;
@@ -305,8 +296,8 @@ class ConfiguredNodeTest {
         startFirst();
         CompletableFuture<Void> building = new CompletableFuture<>();
         CompletableFuture<Void> proceed = new CompletableFuture<>();
-        FileReplicationNode node = start(withPeer(n2).setResolver(resolver -> {
-            if (nodes.size() > 1) {
+        FileReplicationNode node = cluster.start(withPeer(n2).setResolver(resolver -> {
+            if (cluster.nodes().size() > 1) {
                 building.complete(null);
                 proceed.join();
             }
@@ -325,18 +316,18 @@ class ConfiguredNodeTest {
         closer.join(BOUND.toMillis());
 
         assertThatThrownBy(() -> node.files().put(FILE, source, NONE)).hasMessageContaining("closed");
-        build(withPeer(n2)); // needs the ports and the lock of the storage root
+        cluster.build(withPeer(n2)); // needs the ports and the lock of the storage root
     }
 
     private FileReplicationNode startFirst() throws Exception {
-        FileReplicationNode first = start(configured(n1, List.of(n1)));
+        FileReplicationNode first = cluster.start(n1.configured(List.of(n1)));
         first.files().put(FILE, source, NONE);
         return first;
     }
 
     /** Removes n2 first, so that its successor need not wait for that. */
     private void loseSecondDisk(FileReplicationNode first) throws Exception {
-        try (FileReplicationNode lost = start(joiningNode(n2, List.of(n1, n2)))) {
+        try (FileReplicationNode lost = cluster.start(joiningNode(n2, List.of(n1, n2)))) {
             await().atMost(BOUND).until(lost.group()::fullyCaughtUp);
             first.group().changeMembers().remove(RaftPeerId.valueOf("n2"), BOUND);
         }
@@ -363,33 +354,6 @@ class ConfiguredNodeTest {
     }
 
     private static FileReplicationNode.Builder joiningNode(EmbeddedMember self, List<EmbeddedMember> all) {
-        return configured(self, all, "node.join", "true");
-    }
-
-    private static FileReplicationNode.Builder configured(
-            EmbeddedMember self, List<EmbeddedMember> all, String... keysAndValues) {
-        Map<String, String> settings = new HashMap<>();
-        settings.put("node.machine", self.peer().getId().toString());
-        settings.put(
-                "node.peers",
-                all.stream()
-                        .map(each -> each.peer().getId() + "=" + each.peer().getAddress() + ":" + each.dataPort())
-                        .collect(joining(",")));
-        for (int i = 0; i < keysAndValues.length; i += 2) {
-            settings.put(keysAndValues[i], keysAndValues[i + 1]);
-        }
-        return FileReplicationNode.newBuilder().configure(self.data(), settings);
-    }
-
-    private FileReplicationNode build(FileReplicationNode.Builder builder) throws IOException {
-        FileReplicationNode node = builder.build();
-        nodes.add(node);
-        return node;
-    }
-
-    private FileReplicationNode start(FileReplicationNode.Builder builder) throws IOException {
-        FileReplicationNode node = build(builder);
-        node.start();
-        return node;
+        return self.configured(all, "node.join", "true");
     }
 }

@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import static io.filereplication.Attributes.NONE;
+import static io.filereplication.plugin.LocalCluster.copyTree;
 import static java.util.stream.Collectors.joining;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
@@ -15,7 +16,6 @@ import io.filereplication.disk.Trees;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -26,13 +26,11 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -47,18 +45,10 @@ class CopiedDirectoryTest {
     private static final RaftGroupId GROUP = NodeSettings.groupId("files");
     private static final FilePath FILE = FilePath.of("file");
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(BOUND);
 
-    private final List<AutoCloseable> running = new ArrayList<>();
-
-    @AfterEach
-    void stopAll() throws Exception {
-        for (AutoCloseable each : running) {
-            each.close();
-        }
-        running.clear();
-    }
+    private final Path directory = cluster.directory();
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
@@ -71,7 +61,7 @@ class CopiedDirectoryTest {
 
         for (String name : List.of("web-hjkmn", "web", "web-bcdfg-hjkmn")) {
             EmbeddedMember copy = member(name);
-            copy(original.data(), copy.data());
+            copyTree(original.data(), copy.data());
 
             assertRefused(configured("node.machine", copy, original), "web-bcdfg", name);
             assertRefused(configured("node.id", copy, original), "web-bcdfg", name);
@@ -90,13 +80,13 @@ class CopiedDirectoryTest {
         EmbeddedMember n1 = member("n1");
         EmbeddedMember n2 = member("n2");
         bootstrap(n1);
-        copy(n1.data().resolve("raft"), n2.data().resolve("raft"));
+        copyTree(n1.data().resolve("raft"), n2.data().resolve("raft"));
 
         Said said = fr(n2, "node");
 
         assertThat(said.code()).isEqualTo(2);
         assertThat(said.err()).contains("belongs to n1, but this node is n2", "To rename", "[log_lost]");
-        assertThat(n2.data().resolve("files")).isEmptyDirectory();
+        assertThat(n2.files()).isEmptyDirectory();
     }
 
     @Test
@@ -123,7 +113,7 @@ class CopiedDirectoryTest {
 
         for (String name : List.of("web-hjkmn", "web")) {
             EmbeddedMember copy = member(name);
-            copy(original.data().resolve("raft"), copy.data().resolve("raft"));
+            copyTree(original.data().resolve("raft"), copy.data().resolve("raft"));
 
             assertRefused(configured("node.machine", copy, original), "web-bcdfg-k4xwz", name);
             assertRefused(configured("node.id", copy, original), "web-bcdfg-k4xwz", name);
@@ -164,8 +154,8 @@ class CopiedDirectoryTest {
     @Test
     void anEmptyLogHasNoOwner() throws Exception {
         EmbeddedMember n1 = member("n1");
-        start(configured("node.id", n1, member("absent")));
-        stopAll();
+        cluster.start(configured("node.id", n1, member("absent")));
+        cluster.stopAll();
         assertThat(owner(n1)).doesNotExist();
 
         bootstrap(renamed(n1, "n2"));
@@ -187,10 +177,10 @@ class CopiedDirectoryTest {
         EmbeddedMember n2 = member("n2");
         bootstrap(n1, n2);
         Files.delete(owner(n2));
-        Trees.delete(n2.data().resolve("files"));
-        copy(n1.data().resolve("files"), n2.data().resolve("files"));
+        Trees.delete(n2.files());
+        copyTree(n1.files(), n2.files());
 
-        start(configured("node.machine", n2, n1));
+        cluster.start(configured("node.machine", n2, n1));
 
         await().atMost(BOUND)
                 .untilAsserted(() -> assertThat(owner(n2)).content().contains("name=n2"));
@@ -206,7 +196,7 @@ class CopiedDirectoryTest {
         } else {
             bootstrap(n1);
         }
-        copy(n1.data(), n9.data());
+        copyTree(n1.data(), n9.data());
 
         assertThat(fr(n9, "member", "recover", "--force").code()).isZero();
 
@@ -214,7 +204,7 @@ class CopiedDirectoryTest {
             assertThat(recovered.server().getId()).hasToString("n9");
         }
         EmbeddedMember n8 = member("n8");
-        copy(n9.data(), n8.data());
+        copyTree(n9.data(), n8.data());
         assertRefused(configured("node.machine", n8), "n9", "n8");
         assertWorks(configured("node.machine", n9));
     }
@@ -243,13 +233,13 @@ class CopiedDirectoryTest {
         Path original = members.get(0).raft().resolve(ofFiles);
         awaitOwned(original);
         servers.get(0).close();
-        servers.get(1).files(GROUP).put(FILE, source(), NONE);
-        stopAll();
+        servers.get(1).files(GROUP).put(FILE, cluster.source("content"), NONE);
+        cluster.stopAll();
         Path copied = members.get(1).raft().resolve(ofFiles);
         Trees.delete(copied);
         Trees.delete(members.get(1).data());
-        copy(original, copied);
-        copy(members.get(0).data(), members.get(1).data());
+        copyTree(original, copied);
+        copyTree(members.get(0).data(), members.get(1).data());
         if (isOfEarlierRelease) {
             Files.delete(copied.resolve("current/owner"));
         }
@@ -263,7 +253,8 @@ class CopiedDirectoryTest {
                     assertThat(problem.sentence()).contains(copied + " belongs to n1, but this node is n2");
                     assertThat(problem.needsRestart()).isFalse();
                 }));
-        assertThatThrownBy(() -> excluded.files().put(FILE, source(), NONE)).hasMessageContaining("belongs to n1");
+        assertThatThrownBy(() -> excluded.files().put(FILE, cluster.source("content"), NONE))
+                .hasMessageContaining("belongs to n1");
         try (RaftClient client = RaftClient.newBuilder()
                 .setRaftGroup(group)
                 .setProperties(new RaftProperties())
@@ -292,10 +283,7 @@ class CopiedDirectoryTest {
     private List<FileReplicationServer> startServers(RaftGroup group, List<EmbeddedMember> members) throws IOException {
         List<FileReplicationServer> servers = new ArrayList<>();
         for (EmbeddedMember member : members) {
-            FileReplicationServer server = member.builder(group).build();
-            running.add(server);
-            server.start();
-            servers.add(server);
+            servers.add(cluster.start(member.builder(group)));
         }
         return servers;
     }
@@ -307,20 +295,20 @@ class CopiedDirectoryTest {
     }
 
     private static EmbeddedMember renamed(EmbeddedMember member, String name) {
-        return new EmbeddedMember(RaftPeer.newBuilder(member.peer()).setId(name).build(), member.data(), member.raft());
+        return member.with(peer -> peer.setId(name));
     }
 
     /** Bootstraps a group of these members, puts a file, and stops them. */
     private void bootstrap(EmbeddedMember... members) throws Exception {
         List<FileReplicationNode> nodes = new ArrayList<>();
         for (EmbeddedMember member : members) {
-            nodes.add(start(configured("node.machine", member, members)));
+            nodes.add(cluster.start(configured("node.machine", member, members)));
         }
-        nodes.get(0).files().put(FILE, source(), NONE);
+        nodes.get(0).files().put(FILE, cluster.source("content"), NONE);
         for (EmbeddedMember member : members) {
             awaitOwned(log(member));
         }
-        stopAll();
+        cluster.stopAll();
     }
 
     /** Leaves the directories of a member that has once lost its log, and is now alone in its group. */
@@ -337,50 +325,35 @@ class CopiedDirectoryTest {
     }
 
     private void assertWorks(FileReplicationNode.Builder settings) throws Exception {
-        FileReplicationNode node = start(settings);
-        node.files().put(FilePath.of("later"), source(), NONE);
+        FileReplicationNode node = cluster.start(settings);
+        node.files().put(FilePath.of("later"), cluster.source("content"), NONE);
         assertThat(node.files().get(FILE)).isNotNull();
-        stopAll();
+        cluster.stopAll();
     }
 
     private void assertRefused(FileReplicationNode.Builder settings, String owner, String name) {
         assertThatIllegalArgumentException()
-                .isThrownBy(() -> running.add(settings.build()))
+                .isThrownBy(() -> cluster.build(settings))
                 .withMessageMatching(".* belongs to [^,]*" + owner + "[^,]*, but this node is " + name + ",.*");
     }
 
     /** {@code key} selects this node in the list. */
     private static FileReplicationNode.Builder configured(String key, EmbeddedMember self, EmbeddedMember... others) {
         String peers = Stream.concat(Stream.of(self), Stream.of(others))
-                .map(CopiedDirectoryTest::entry)
+                .map(EmbeddedMember::entry)
                 .collect(joining(","));
         return FileReplicationNode.newBuilder()
-                .configure(self.data(), Map.of(key, self.peer().getId().toString(), "node.peers", peers));
-    }
-
-    private static String entry(EmbeddedMember member) {
-        return member.peer().getId() + "=" + member.peer().getAddress() + ":" + member.dataPort();
+                .configure(self.data(), Map.of(key, self.id().toString(), "node.peers", peers));
     }
 
     private static Said fr(EmbeddedMember self, String... command) throws IOException {
         Files.writeString(
                 self.data().resolve("node.properties"),
-                "node.machine=" + self.peer().getId() + "\nnode.peers=" + entry(self) + "\nnode.http=off\n");
+                "node.machine=" + self.id() + "\nnode.peers=" + self.entry() + "\nnode.http=off\n");
         return Said.run(
                 "",
                 Stream.concat(Stream.of(command), Stream.of("--dir", self.data().toString()))
                         .toList());
-    }
-
-    private FileReplicationNode start(FileReplicationNode.Builder settings) throws IOException {
-        FileReplicationNode node = settings.build();
-        running.add(node);
-        node.start();
-        return node;
-    }
-
-    private Path source() throws IOException {
-        return Files.writeString(directory.resolve("source"), "content");
     }
 
     private static Path log(EmbeddedMember member) {
@@ -389,16 +362,5 @@ class CopiedDirectoryTest {
 
     private static Path owner(EmbeddedMember member) {
         return log(member).resolve("current/owner");
-    }
-
-    private static void copy(Path from, Path to) throws IOException {
-        try (Stream<Path> all = Files.walk(from)) {
-            for (Path path : all.toList()) {
-                Path target = to.resolve(from.relativize(path));
-                if (!Files.exists(target)) {
-                    Files.copy(path, target, StandardCopyOption.COPY_ATTRIBUTES);
-                }
-            }
-        }
     }
 }

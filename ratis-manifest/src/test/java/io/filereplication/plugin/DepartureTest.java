@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.LocalCluster.addGroup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
@@ -47,11 +48,10 @@ import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.TimeDuration;
 import org.apache.ratis.util.function.CheckedRunnable;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -63,16 +63,12 @@ class DepartureTest {
     /** Longer than any wait of a test. */
     private static final TimeDuration LONG = TimeDuration.valueOf(3, TimeUnit.MINUTES);
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
+    private final Path directory = cluster.directory();
     private final List<Host> hosts = new ArrayList<>();
-    private final RaftGroupId id = RaftGroupId.randomId();
-
-    @AfterEach
-    void close() {
-        hosts.forEach(host -> host.server.close());
-    }
+    private final RaftGroupId id = cluster.id();
 
     @Test
     void deletingTheFilesOfOneGroupSparesTheSecretAndTheOtherGroups() throws Exception {
@@ -111,7 +107,7 @@ class DepartureTest {
 
         earlier.parts().beside().orElseThrow().hosted.abandonParts();
 
-        Path source = Files.writeString(directory.resolve("source"), "rejected");
+        Path source = cluster.source("rejected");
         assertThatThrownBy(() -> earlier.files().put(FilePath.of("rejected"), source, Attributes.NONE))
                 .hasMessageContaining("closed");
         host.remove(id);
@@ -123,7 +119,7 @@ class DepartureTest {
     @Test
     void aGroupThatIsAddedWhileEarlierFilesStartDoesNotShowThem() throws Exception {
         Host host = new Host();
-        RaftPeer absent = EmbeddedMember.of("absent", directory).peer();
+        RaftPeer absent = cluster.member("absent").peer();
         RaftGroupId slow = RaftGroupId.randomId();
         CompletableFuture<StateMachine> ofSlow = new CompletableFuture<>();
         host.builder.setStateMachineRegistry(group -> group.equals(slow) ? ofSlow.join() : new BaseStateMachine());
@@ -159,9 +155,9 @@ class DepartureTest {
         Host returning = new Host().start();
         leader.add(id, leader);
         returning.add(id);
-        await().atMost(TIMEOUT).until(() -> leader.setsVoters(leader, returning));
+        setVoters(List.of(leader), leader, returning);
         long asMember = leader.division().getRaftConf().getLogEntryIndex();
-        await().atMost(TIMEOUT).until(() -> leader.setsVoters(leader) || returning.setsVoters(leader));
+        setVoters(List.of(leader, returning), leader);
         returning.remove(id);
         returning.add(id);
 
@@ -218,7 +214,7 @@ class DepartureTest {
     void aStorageRootOnItsOwnVolumeCanBeUsedAgain() throws Exception {
         Host host = new Host();
         Path volume = Files.createDirectory(directory.resolve("volume"));
-        Files.createSymbolicLink(host.member.data().resolve("files"), volume);
+        Files.createSymbolicLink(host.member.files(), volume);
         host.builder.setGroup(RaftGroup.valueOf(id, host.member.peer()));
         host.start().put(id, "old");
         host.remove(id);
@@ -272,8 +268,7 @@ class DepartureTest {
         from.start().add(id, from);
         from.put(id, "a");
         move(from, to);
-        to.manage(GroupManagementRequest.newRemove(
-                ClientId.randomId(), to.member.peer().getId(), 1, id, false, false));
+        to.manage(GroupManagementRequest.newRemove(ClientId.randomId(), to.member.id(), 1, id, false, false));
         hosts.forEach(Host::awaitSetAside);
 
         from.assertDeletionIsRejected(Kind.TIMED_OUT, "directory is still on n2");
@@ -304,7 +299,7 @@ class DepartureTest {
         host.put(id, "a");
         host.stopAndLeaveLogLikeRelease6();
 
-        host.server = host.builder.build();
+        host.server = cluster.build(host.builder);
 
         assertThat(host.server.server().getGroupIds()).isEmpty();
         assertThat(host.log("")).doesNotExist();
@@ -388,7 +383,7 @@ class DepartureTest {
         from.start().assertDeletionIsRejected(Kind.TIMED_OUT, "n2 may still have that group");
         to.start().awaitFile(id, "a");
 
-        to.server.group(id).awaitRemoved(from.member.peer().getId(), TIMEOUT);
+        to.server.group(id).awaitRemoved(from.member.id(), TIMEOUT);
         from.awaitSetAside();
         to.put(id, "b");
     }
@@ -478,7 +473,7 @@ class DepartureTest {
         host.add(id, host);
 
         FileReplication files = host.server.files(id);
-        files.put(FilePath.of("new"), Files.writeString(directory.resolve("source"), "new"), Attributes.NONE);
+        files.put(FilePath.of("new"), cluster.source("new"), Attributes.NONE);
         assertThat(files.get(FilePath.of("old"))).isNull();
         assertThat(host.server.group(id).members().here().problems()).noneMatch(each -> each.contains("earlier"));
         assertThat(RaftDirectory.list(host.member.raft(), "*-earlier-*"))
@@ -771,7 +766,7 @@ class DepartureTest {
     }
 
     private void setVoters(List<Host> possibleLeaders, Host... voters) {
-        await().atMost(TIMEOUT).until(() -> possibleLeaders.stream().anyMatch(host -> host.setsVoters(voters)));
+        cluster.setVoters(possibleLeaders.stream().map(host -> host.server).toList(), peers(voters));
     }
 
     private static List<RaftPeer> peers(Host... members) {
@@ -810,16 +805,16 @@ class DepartureTest {
         FileReplicationServer server;
 
         /** Several tests close a server whose files cannot move. */
-        Host() throws IOException {
+        Host() {
             this(TimeDuration.ONE_SECOND);
         }
 
-        Host(TimeDuration closeTimeout) throws IOException {
+        Host(TimeDuration closeTimeout) {
             this(closeTimeout, FileReplicationConfigKeys.REMOVE_TIMEOUT_DEFAULT);
         }
 
-        Host(TimeDuration closeTimeout, TimeDuration removeTimeout) throws IOException {
-            member = EmbeddedMember.of("n" + (hosts.size() + 1), directory);
+        Host(TimeDuration closeTimeout, TimeDuration removeTimeout) {
+            member = cluster.member("n" + (hosts.size() + 1));
             RaftProperties properties = member.properties();
             FileReplicationConfigKeys.setCloseTimeout(properties, closeTimeout);
             FileReplicationConfigKeys.setRemoveTimeout(properties, removeTimeout);
@@ -828,8 +823,7 @@ class DepartureTest {
         }
 
         Host start() throws IOException {
-            server = builder.build();
-            server.start();
+            server = cluster.start(builder);
             return this;
         }
 
@@ -849,14 +843,13 @@ class DepartureTest {
         }
 
         void add(RaftGroupId group, Host... voters) throws IOException {
-            manage(GroupManagementRequest.newAdd(
-                    ClientId.randomId(), member.peer().getId(), 1, RaftGroup.valueOf(group, peers(voters)), true));
+            addGroup(server.asRaftServer(), RaftGroup.valueOf(group, peers(voters)), true);
         }
 
         CompletableFuture<?> addAsync(RaftGroup group) throws IOException {
             return server.asRaftServer()
-                    .groupManagementAsync(GroupManagementRequest.newAdd(
-                            ClientId.randomId(), member.peer().getId(), 1, group, true));
+                    .groupManagementAsync(
+                            GroupManagementRequest.newAdd(ClientId.randomId(), member.id(), 1, group, true));
         }
 
         void remove(RaftGroupId group) throws IOException {
@@ -864,25 +857,12 @@ class DepartureTest {
         }
 
         GroupManagementRequest removalOf(RaftGroupId group) {
-            return GroupManagementRequest.newRemove(
-                    ClientId.randomId(), member.peer().getId(), 1, group, true, false);
+            return GroupManagementRequest.newRemove(ClientId.randomId(), member.id(), 1, group, true, false);
         }
 
         private void manage(GroupManagementRequest request) throws IOException {
             assertThat(server.asRaftServer().groupManagement(request).isSuccess())
                     .isTrue();
-        }
-
-        boolean setsVoters(Host... voters) {
-            RaftServer raft = server.asRaftServer();
-            try {
-                return raft.getDivision(id).getInfo().isAlive()
-                        && raft.setConfiguration(new SetConfigurationRequest(
-                                        ClientId.randomId(), raft.getId(), id, 1, peers(voters)))
-                                .isSuccess();
-            } catch (IOException notReady) {
-                return false;
-            }
         }
 
         RaftServer.Division division() throws IOException {
@@ -896,8 +876,8 @@ class DepartureTest {
                     .setLeaderTerm(division().getInfo().getCurrentTerm())
                     .setInitializing(true);
             request.getServerRequestBuilder()
-                    .setRequestorId(member.peer().getId().toByteString())
-                    .setReplyId(to.member.peer().getId().toByteString())
+                    .setRequestorId(member.id().toByteString())
+                    .setReplyId(to.member.id().toByteString())
                     .getRaftGroupIdBuilder()
                     .setId(id.toByteString());
             for (long index = 0; index <= lastIndex; index++) {
@@ -908,7 +888,7 @@ class DepartureTest {
         }
 
         void put(RaftGroupId group, String path) throws Exception {
-            Path source = Files.writeString(directory.resolve("source"), path);
+            Path source = cluster.source(path);
             await().atMost(TIMEOUT).until(() -> server.group(group).fullyCaughtUp());
             server.files(group).put(FilePath.of(path), source, Attributes.NONE);
             awaitFile(group, path);

@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.EmbeddedMember.newPeer;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
@@ -28,7 +29,6 @@ import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.ByteBuffer;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -61,36 +61,31 @@ import org.apache.ratis.server.raftlog.RaftLogBase;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A node with wrong settings fails before it starts, with one sentence, and releases its ports and its storage. */
 @Tag("slow")
 class FileReplicationNodeTest {
-    private static final byte[] SECRET = "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8);
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster();
 
-    @TempDir
-    Path directory;
-
-    private final RaftPeer self = RaftPeer.newBuilder()
-            .setId("n1")
-            .setAddress("127.0.0.1:" + FreePorts.next())
-            .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
-            .build();
-    private final RaftGroupId groupId = RaftGroupId.randomId();
+    private final Path directory = cluster.directory();
+    private final EmbeddedMember member = cluster.member("n1");
+    private final RaftPeer self = member.peer();
+    private final RaftGroupId groupId = cluster.id();
 
     @Test
     void aNodeOfItsOwnKeepsFiles() throws Exception {
         Path source = Files.write(directory.resolve("source"), new byte[] {1, 2, 3});
-        try (FileReplicationNode node = builder().build()) {
-            node.start();
+        try (FileReplicationNode node = cluster.start(builder())) {
             FileEntry entry = node.files().put(FilePath.of("a/b"), source, Attributes.NONE);
 
             assertThat(node.files().get(FilePath.of("a/b"))).isEqualTo(entry);
-            assertThat(directory.resolve("files/a/b")).hasBinaryContent(new byte[] {1, 2, 3});
+            assertThat(member.files().resolve("a/b")).hasBinaryContent(new byte[] {1, 2, 3});
             ByteBuffer read = ByteBuffer.allocate(10);
             try (OpenFile file = node.files().open(FilePath.of("a/b"))) {
                 assertThat(file.read(read, 0)).isEqualTo(3);
@@ -103,8 +98,7 @@ class FileReplicationNodeTest {
     /** Ratis holds the lock while its disk is behind, and one thread describes the logs of all groups in a poll. */
     @Test
     void describesItsLogWhileRatisHoldsTheLock() throws Exception {
-        try (FileReplicationNode node = builder().build()) {
-            node.start();
+        try (FileReplicationNode node = cluster.start(builder())) {
             node.files().put(FilePath.of("a"), Files.writeString(directory.resolve("a"), "a"), Attributes.NONE);
             RaftClientRequest request = RaftClientRequest.newBuilder()
                     .setClientId(ClientId.randomId())
@@ -145,8 +139,7 @@ class FileReplicationNodeTest {
     @Test
     void theStatusShowsAProblemOfTheProgramWhileItsSourceReportsIt() throws Exception {
         AtomicReference<Optional<String>> problem = new AtomicReference<>(Optional.of("The index is stale"));
-        try (FileReplicationNode node = builder().build()) {
-            node.start();
+        try (FileReplicationNode node = cluster.start(builder())) {
             node.group().addProblemSource(problem::get);
             assertThat(node.group().members().here().problems()).contains("The index is stale");
 
@@ -183,14 +176,12 @@ class FileReplicationNodeTest {
     @Test
     void whatWasPutIsThereAfterARestart() throws Exception {
         Path source = Files.write(directory.resolve("source"), new byte[] {1, 2, 3});
-        try (FileReplicationNode node = builder().build()) {
-            node.start();
+        try (FileReplicationNode node = cluster.start(builder())) {
             node.files().put(FilePath.of("kept"), source, Attributes.NONE);
         }
-        try (FileReplicationNode node = builder().build()) {
-            node.start();
+        try (FileReplicationNode node = cluster.start(builder())) {
             node.files().awaitLocal(FilePath.of("kept"), Duration.ofSeconds(30)).join();
-            assertThat(directory.resolve("files/kept")).hasBinaryContent(new byte[] {1, 2, 3});
+            assertThat(member.files().resolve("kept")).hasBinaryContent(new byte[] {1, 2, 3});
         }
     }
 
@@ -202,15 +193,14 @@ class FileReplicationNodeTest {
         RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("1KB"));
         RaftServerConfigKeys.Log.setPurgeGap(properties, 1);
         RaftServerConfigKeys.Log.setPurgePreservationLogNum(properties, 1);
-        Path source = Files.writeString(directory.resolve("source"), "content");
+        Path source = cluster.source("content");
         int files = 0;
-        try (FileReplicationNode node = builder().setProperties(properties).build()) {
-            node.start();
+        try (FileReplicationNode node = cluster.start(builder().setProperties(properties))) {
             while (node.server().getDivision(groupId).getRaftLog().getStartIndex() <= 0) {
                 node.files().put(FilePath.of("file-" + files++), source, Attributes.of(Map.of()));
             }
         }
-        Path group = directory.resolve("raft").resolve(groupId.getUuid().toString());
+        Path group = member.raft().resolve(groupId.getUuid().toString());
         Path newest;
         try (Stream<Path> snapshots = Files.list(group.resolve("sm"))) {
             newest = snapshots
@@ -220,8 +210,7 @@ class FileReplicationNodeTest {
         }
         Files.write(newest, Arrays.copyOf(Files.readAllBytes(newest), 20));
 
-        try (FileReplicationNode node = builder().setProperties(properties).build()) {
-            node.start();
+        try (FileReplicationNode node = cluster.start(builder().setProperties(properties))) {
             node.files().awaitCurrent().get(60, TimeUnit.SECONDS);
             assertThat(node.group().manifest().count()).isEqualTo(files);
         }
@@ -261,15 +250,14 @@ class FileReplicationNodeTest {
 
     @Test
     void registersATreeThatIsAlreadyInPlaceAndGoesOnWhereItStopped() throws Exception {
-        Path root = directory.resolve("files");
+        Path root = member.files();
         for (int i = 0; i < 30; i++) {
             Path file = root.resolve("tree/" + i % 3 + "/" + i);
             Files.createDirectories(file.getParent());
             Files.write(file, new byte[] {(byte) i});
         }
         Files.write(root.resolve("elsewhere"), new byte[] {1});
-        try (FileReplicationNode node = builder().build()) {
-            node.start();
+        try (FileReplicationNode node = cluster.start(builder())) {
             TreeResult first =
                     node.files().registerTreeAsync("tree/0", Attributes.NONE).get(60, TimeUnit.SECONDS);
             assertThat(first).isEqualTo(new TreeResult(10, 0, 0, Map.of()));
@@ -290,9 +278,8 @@ class FileReplicationNodeTest {
     @Test
     void aTreeLeavesAloneWhatIsRegisteredAndNamesWhatFailed() throws Exception {
         Path source = Files.write(directory.resolve("source"), new byte[] {1, 2, 3});
-        Path root = directory.resolve("files");
-        try (FileReplicationNode node = builder().build()) {
-            node.start();
+        Path root = member.files();
+        try (FileReplicationNode node = cluster.start(builder())) {
             node.files().put(FilePath.of("tree"), source, Attributes.NONE);
             node.files().put(FilePath.of("other/x"), source, Attributes.NONE);
             node.files().deleteAsync(FilePath.of("other/x")).get(60, TimeUnit.SECONDS);
@@ -315,8 +302,8 @@ class FileReplicationNodeTest {
         FileReplicationNode.Builder withoutSecret = FileReplicationNode.newBuilder()
                 .setPeer(self)
                 .setGroup(RaftGroup.valueOf(groupId, self))
-                .setStorageRoot(directory.resolve("files"))
-                .setRaftDirectory(directory.resolve("raft"));
+                .setStorageRoot(member.files())
+                .setRaftDirectory(member.raft());
         assertThatIllegalArgumentException().isThrownBy(withoutSecret::build).withMessageContaining("needs a secret");
     }
 
@@ -331,14 +318,13 @@ class FileReplicationNodeTest {
     @Test
     void rejectsFilesInsideTheRaftDirectoryAndTheOtherWayRound() {
         assertThatIllegalArgumentException()
-                .isThrownBy(() -> builder()
-                        .setStorageRoot(directory.resolve("raft/files"))
-                        .build())
-                .withMessageContaining(directory.resolve("raft/files").toString())
+                .isThrownBy(() ->
+                        builder().setStorageRoot(member.raft().resolve("files")).build())
+                .withMessageContaining(member.raft().resolve("files").toString())
                 .withMessageContaining("inside one another");
         assertThatIllegalArgumentException()
                 .isThrownBy(() -> builder()
-                        .setRaftDirectory(directory.resolve("files/raft"))
+                        .setRaftDirectory(member.files().resolve("raft"))
                         .build())
                 .withMessageContaining("inside one another");
     }
@@ -387,8 +373,7 @@ class FileReplicationNodeTest {
                 .withMessageContaining(RaftConfigKeys.Rpc.TYPE_KEY)
                 .withMessageContaining("set it to GRPC");
 
-        try (FileReplicationNode node = builder().build()) {
-            node.start();
+        try (FileReplicationNode node = cluster.start(builder())) {
             node.files().awaitCurrent().get(1, TimeUnit.MINUTES);
         }
         builder()
@@ -490,7 +475,7 @@ class FileReplicationNodeTest {
     }
 
     @Test
-    void rejectsOnePortForTwoPurposes() {
+    void rejectsOnePortForTwoPurposes() throws IOException {
         RaftPeer samePort = RaftPeer.newBuilder(self)
                 .setDataStreamAddress(self.getAddress())
                 .build();
@@ -591,11 +576,7 @@ class FileReplicationNodeTest {
 
     @Test
     void rejectsAStorageRootThatIsInUse() throws Exception {
-        RaftPeer other = RaftPeer.newBuilder()
-                .setId("n2")
-                .setAddress("127.0.0.1:" + FreePorts.next())
-                .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
-                .build();
+        RaftPeer other = newPeer("n2");
         try (FileReplicationNode node = builder().build()) {
             assertThatThrownBy(() -> builder()
                             .setPeer(other)
@@ -647,18 +628,12 @@ class FileReplicationNodeTest {
 
     @Test
     void closesAfterItsServer() throws Exception {
-        try (FileReplicationNode node = builder().build()) {
-            node.start();
+        try (FileReplicationNode node = cluster.start(builder())) {
             node.server().close();
         }
     }
 
-    private FileReplicationNode.Builder builder() {
-        return FileReplicationNode.newBuilder()
-                .setPeer(self)
-                .setGroup(RaftGroup.valueOf(groupId, self))
-                .setStorageRoot(directory.resolve("files"))
-                .setRaftDirectory(directory.resolve("raft"))
-                .setSecrets(ClusterSecrets.of("test", SECRET));
+    private FileReplicationNode.Builder builder() throws IOException {
+        return member.nodeBuilder(cluster.group(member));
     }
 }

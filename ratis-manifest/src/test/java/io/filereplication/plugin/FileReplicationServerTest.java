@@ -1,5 +1,7 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.LocalCluster.addGroup;
+import static io.filereplication.plugin.LocalCluster.deleteGroup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
@@ -14,15 +16,17 @@ import io.filereplication.Problem;
 import io.filereplication.disk.Trees;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.wire.ClusterSecrets;
-import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
@@ -40,84 +44,46 @@ import org.apache.ratis.server.storage.RaftStorage.StartupOption;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.TimeDuration;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(value = 3, unit = TimeUnit.MINUTES)
 @Tag("slow")
 class FileReplicationServerTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final List<FileReplicationServer> servers = new ArrayList<>();
+    private final Path directory = cluster.directory();
+
     /** The groups for which the application's registry was called. */
     private final List<RaftGroupId> requested = new CopyOnWriteArrayList<>();
 
-    private final RaftGroupId id = RaftGroupId.randomId();
-    private EmbeddedMember member;
-    private RaftGroup group;
-
-    @BeforeEach
-    void createMember() throws IOException {
-        member = EmbeddedMember.of("n1", directory);
-        group = RaftGroup.valueOf(id, member.peer());
-    }
-
-    @AfterEach
-    void close() {
-        servers.forEach(FileReplicationServer::close);
-        servers.clear();
-    }
+    private final RaftGroupId id = cluster.id();
+    private final EmbeddedMember member = cluster.member("n1");
+    private final RaftGroup group = cluster.group(member);
 
     private StateMachine stateMachine(RaftGroupId of) {
         requested.add(of);
         return new BaseStateMachine();
     }
 
-    private FileReplicationServer start(FileReplicationServer.Builder builder) throws IOException {
-        FileReplicationServer server = builder.build();
-        servers.add(server);
-        server.start();
-        return server;
-    }
-
     private void put(FileReplicationServer server, RaftGroupId to, String path) throws Exception {
-        server.files(to).put(FilePath.of(path), Files.writeString(directory.resolve("source"), path), Attributes.NONE);
+        server.files(to).put(FilePath.of(path), cluster.source(path), Attributes.NONE);
     }
 
     private static void awaitEntry(FileReplicationServer server, RaftGroupId of, String path) {
         await().atMost(TIMEOUT).until(() -> server.files(of).get(FilePath.of(path)) != null);
     }
 
-    private static void add(FileReplicationServer server, RaftGroup added) throws IOException {
-        manage(
-                server,
-                GroupManagementRequest.newAdd(
-                        ClientId.randomId(), server.server().getId(), CallId.getAndIncrement(), added, false));
-    }
-
-    private static void removeAndDelete(FileReplicationServer server, RaftGroupId removed) throws IOException {
-        manage(
-                server,
-                GroupManagementRequest.newRemove(
-                        ClientId.randomId(), server.server().getId(), CallId.getAndIncrement(), removed, true, false));
-    }
-
-    private static void manage(FileReplicationServer server, GroupManagementRequest request) throws IOException {
-        assertThat(server.server().groupManagement(request).isSuccess()).isTrue();
-    }
-
     @Test
     void reportsTheWaitForTheBootstrapAsSoonAsItHasStarted() throws Exception {
-        RaftPeer absent = EmbeddedMember.of("n2", directory).peer();
+        RaftPeer absent = cluster.member("n2").peer();
 
-        FileReplicationServer server = start(member.builder(RaftGroup.valueOf(id, member.peer(), absent)));
+        FileReplicationServer server = cluster.start(member.builder(RaftGroup.valueOf(id, member.peer(), absent)));
 
         assertThat(server.group(id).raftProblem().orElseThrow().details().code())
                 .isEqualTo(Problem.Code.AWAITING_GROUP);
@@ -125,13 +91,13 @@ class FileReplicationServerTest {
 
     @Test
     void reportsTheTimeSinceAMemberRepliedOnlyAfterItsFirstReply() throws Exception {
-        EmbeddedMember late = EmbeddedMember.of("n2", directory);
+        EmbeddedMember late = cluster.member("n2");
         RaftGroup both = RaftGroup.valueOf(id, member.peer(), late.peer());
-        ReplicatedGroup first = start(member.builder(both)).group(id);
+        ReplicatedGroup first = cluster.start(member.builder(both)).group(id);
         assertThat(first.sinceAnswer(NodeId.of("n2"))).isEmpty();
         long startNanos = System.nanoTime();
 
-        start(late.builder(both));
+        cluster.start(late.builder(both));
 
         Duration since = await().atMost(TIMEOUT)
                 .until(() -> first.sinceAnswer(NodeId.of("n2")), Optional::isPresent)
@@ -150,7 +116,7 @@ class FileReplicationServerTest {
     void hasFilesAfterEachStartAndLeavesThePropertiesAlone() throws Exception {
         RaftProperties properties = member.properties();
         FileReplicationServer first =
-                start(member.builder(group).setProperties(properties).setStateMachine(new BaseStateMachine()));
+                cluster.start(member.builder(group).setProperties(properties).setStateMachine(new BaseStateMachine()));
         put(first, id, "a");
 
         assertThat(properties.get(RaftConfigKeys.DataStream.TYPE_KEY)).isNull();
@@ -166,7 +132,7 @@ class FileReplicationServerTest {
 
         // Without setGroup, Ratis finds the group on the disk. A server without a socket has no control.properties.
         Files.delete(member.data().resolve("control.properties"));
-        FileReplicationServer second = start(member.builder());
+        FileReplicationServer second = cluster.start(member.builder());
         put(second, id, "b");
 
         await().atMost(TIMEOUT).until(() -> Files.exists(member.data().resolve("files/b")));
@@ -175,33 +141,34 @@ class FileReplicationServerTest {
 
     @Test
     void aGroupThatIsAddedGetsFilesWhichOutliveItsRemoval() throws Exception {
-        FileReplicationServer server = start(member.builder().setStateMachineRegistry(this::stateMachine));
+        FileReplicationServer server = cluster.start(member.builder().setStateMachineRegistry(this::stateMachine));
         Path home = member.data().resolve("groups/" + id.getUuid());
-        add(server, group);
+        addGroup(server.server(), group, false);
         put(server, id, "a");
         server.files(id).awaitLocal(FilePath.of("a"), TIMEOUT).join();
         assertThat(home.resolve("control.socket")).exists();
 
-        removeAndDelete(server, id);
+        deleteGroup(server.server(), id);
 
         await().atMost(TIMEOUT).until(() -> Files.notExists(home.resolve("control.socket")));
         assertThat(server.server().getGroupIds()).isEmpty();
         assertThatIllegalArgumentException().isThrownBy(() -> server.files(id));
         assertThat(home.resolve("files/a")).hasContent("a");
-        assertThatThrownBy(() -> add(server, RaftGroup.valueOf(GroupBeside.idOf(id), member.peer())))
+        assertThatThrownBy(
+                        () -> addGroup(server.server(), RaftGroup.valueOf(GroupBeside.idOf(id), member.peer()), false))
                 .hasStackTraceContaining("No files are replicated");
 
         // The directory of the file group is now the only one.
         server.close();
-        FileReplicationServer next = start(member.builder().setStateMachineRegistry(this::stateMachine));
+        FileReplicationServer next = cluster.start(member.builder().setStateMachineRegistry(this::stateMachine));
         await().atMost(TIMEOUT)
                 .until(() -> !next.server().getGroupIds().iterator().hasNext());
-        add(next, group);
+        addGroup(next.server(), group, false);
         awaitEntry(next, id, "a");
 
         // Faster than the poll.
-        removeAndDelete(next, id);
-        add(next, group);
+        deleteGroup(next.server(), id);
+        addGroup(next.server(), group, false);
         put(next, id, "b");
         awaitEntry(next, id, "a");
         assertThat(requested).containsExactly(id, id, id);
@@ -213,21 +180,22 @@ class FileReplicationServerTest {
      */
     @Test
     void theFilesOfAGroupThatIsAddedToSeveralServersFollowIt() throws Exception {
+        List<FileReplicationServer> servers = new ArrayList<>();
         List<RaftPeer> peers = new ArrayList<>();
         for (String name : List.of("n1", "n2", "n3")) {
-            EmbeddedMember each = EmbeddedMember.of(name, directory);
-            start(each.builder());
+            EmbeddedMember each = cluster.member(name);
+            servers.add(cluster.start(each.builder()));
             peers.add(RaftPeer.newBuilder(each.peer()).setDataStreamAddress("").build());
         }
         RaftGroup two = RaftGroup.valueOf(id, peers.subList(0, 2));
-        add(servers.get(0), two);
+        addGroup(servers.get(0).server(), two, false);
         await().atMost(TIMEOUT)
                 .until(() -> servers.get(0).group(id).raftProblem().isPresent());
-        add(servers.get(1), two);
+        addGroup(servers.get(1).server(), two, false);
         await().atMost(TIMEOUT).until(() -> servers.get(1).group(id).fullyCaughtUp());
         put(servers.get(1), id, "a");
 
-        add(servers.get(2), RaftGroup.valueOf(id));
+        addGroup(servers.get(2).server(), RaftGroup.valueOf(id), false);
         try (RaftClient client = RaftClient.newBuilder()
                 .setRaftGroup(two)
                 .setProperties(new RaftProperties())
@@ -237,7 +205,7 @@ class FileReplicationServerTest {
             client.admin().setConfiguration(peers.subList(1, 3));
         }
         servers.get(0).group(id).awaitRemoved(peers.get(0).getId(), TIMEOUT);
-        removeAndDelete(servers.get(0), id);
+        deleteGroup(servers.get(0).server(), id);
 
         await().atMost(TIMEOUT)
                 .until(() -> !servers.get(0).server().getGroupIds().iterator().hasNext());
@@ -251,36 +219,36 @@ class FileReplicationServerTest {
     @Test
     void aGroupThatIsAddedMayHaveItsManifestInside() throws Exception {
         FileReplicationServer server =
-                start(member.builder().configureGroups(settings -> settings.withManifest(new Manifest(id))));
+                cluster.start(member.builder().configureGroups(settings -> settings.withManifest(new Manifest(id))));
 
         assertThat(server.server()
                         .groupManagementAsync(GroupManagementRequest.newAdd(
-                                ClientId.randomId(), member.peer().getId(), CallId.getAndIncrement(), group, false)))
+                                ClientId.randomId(), member.id(), CallId.getAndIncrement(), group, false)))
                 .succeedsWithin(Duration.ofSeconds(20));
         assertThat(server.group(id).id()).isEqualTo(id);
 
-        removeAndDelete(server, id);
+        deleteGroup(server.server(), id);
         await().atMost(TIMEOUT)
                 .untilAsserted(() -> assertThatIllegalArgumentException().isThrownBy(() -> server.group(id)));
     }
 
     @Test
     void aStoredFileGroupOfAnEarlierReleaseIsRecognizedBesideItsGroup() throws Exception {
-        put(start(member.builder(group)), id, "a");
-        close();
+        put(cluster.start(member.builder(group)), id, "a");
+        cluster.stopAll();
         RaftGroupId ofFiles = GroupBeside.idOf(id);
         Files.delete(member.raft().resolve(ofFiles.getUuid() + "/file-group"));
 
-        start(member.builder().setStateMachineRegistry(of -> of.equals(id) ? null : stateMachine(of)));
-        close();
+        cluster.start(member.builder().setStateMachineRegistry(of -> of.equals(id) ? null : stateMachine(of)));
+        cluster.stopAll();
         assertThat(requested).isEmpty();
 
         // Nothing tells the file group from another one now, but a single state machine has only one group.
         Trees.delete(member.raft().resolve(id.getUuid().toString()));
-        Trees.delete(member.data().resolve("files"));
+        Trees.delete(member.files());
         RaftGroup other = RaftGroup.valueOf(RaftGroupId.randomId(), member.peer());
         BaseStateMachine own = new BaseStateMachine();
-        FileReplicationServer server = start(member.builder(other).setStateMachine(own));
+        FileReplicationServer server = cluster.start(member.builder(other).setStateMachine(own));
 
         await().atMost(TIMEOUT)
                 .untilAsserted(() -> assertThat(server.server().getGroupIds()).doesNotContain(ofFiles));
@@ -291,7 +259,7 @@ class FileReplicationServerTest {
     void theOptionsReachThePluginAndTheGroups() throws Exception {
         Files.delete(member.data().resolve("secret"));
         Path root = directory.resolve("elsewhere");
-        FileReplicationServer server = start(member.builder(group)
+        FileReplicationServer server = cluster.start(member.builder(group)
                 .configurePlugin(plugin -> plugin.setSecrets(ClusterSecrets.of("own", new byte[32])))
                 .configurePlugin(plugin -> plugin.setClusterName("shop"))
                 .configureGroups(settings -> GroupSettings.of(settings.group(), root)));
@@ -309,8 +277,7 @@ class FileReplicationServerTest {
                 .isThrownBy(() -> member.builder(group).setFiles(directory, 0))
                 .withMessageContaining("The data port is 0");
         assertThatIllegalArgumentException()
-                .isThrownBy(FileReplicationServer.newBuilder()
-                        .setServerId(member.peer().getId())::build)
+                .isThrownBy(FileReplicationServer.newBuilder().setServerId(member.id())::build)
                 .withMessageContaining("setFiles");
         assertThatIllegalArgumentException()
                 .isThrownBy(member.builder(group).setProperties(otherPort)::build)
@@ -324,7 +291,7 @@ class FileReplicationServerTest {
                 .withMessageContaining("configureGroups");
 
         member.builder(group).build().close();
-        start(member.builder(group));
+        cluster.start(member.builder(group));
     }
 
     @Test
@@ -333,8 +300,8 @@ class FileReplicationServerTest {
         RaftProperties properties = member.properties();
         RaftServerConfigKeys.setStorageDir(
                 properties, disks.stream().map(Path::toFile).toList());
-        start(member.builder(group).setProperties(properties).setOption(StartupOption.FORMAT));
-        close();
+        cluster.start(member.builder(group).setProperties(properties).setOption(StartupOption.FORMAT));
+        cluster.stopAll();
         for (Path disk : disks) {
             if (Files.exists(disk.resolve(id.getUuid().toString()))) {
                 Files.move(disk, directory.resolve("unmounted"));
@@ -342,7 +309,7 @@ class FileReplicationServerTest {
         }
 
         assertThatIOException()
-                .isThrownBy(() -> start(member.builder(group).setProperties(properties)))
+                .isThrownBy(() -> cluster.start(member.builder(group).setProperties(properties)))
                 .withMessageContaining("Storage directory not found");
     }
 
@@ -352,11 +319,9 @@ class FileReplicationServerTest {
         RaftPeer wrong = RaftPeer.newBuilder(member.peer())
                 .setDataStreamAddress(member.peer().getAddress())
                 .build();
-        RaftGroup both =
-                RaftGroup.valueOf(id, wrong, EmbeddedMember.of("n2", directory).peer());
+        RaftGroup both = RaftGroup.valueOf(id, wrong, cluster.member("n2").peer());
         Path marker = member.raft().resolve(GroupBeside.idOf(id).getUuid() + ".joined");
-        FileReplicationServer server = member.builder(both).build();
-        servers.add(server);
+        FileReplicationServer server = cluster.build(member.builder(both));
         assertThat(marker).exists();
 
         assertThatIllegalArgumentException().isThrownBy(server::start).withMessageContaining("is its Raft address");
@@ -368,7 +333,7 @@ class FileReplicationServerTest {
     void startsWithoutItsControlSocket() throws Exception {
         Path taken = Files.writeString(member.data().resolve("control.socket"), "of the application");
 
-        FileReplicationServer server = start(member.builder(group));
+        FileReplicationServer server = cluster.start(member.builder(group));
 
         put(server, id, "a");
         assertThat(taken).hasContent("of the application");
@@ -383,27 +348,23 @@ class FileReplicationServerTest {
      */
     @Test
     void aLeaderHandsOverWhenItIsClosed() throws Exception {
-        List<EmbeddedMember> members =
-                List.of(member, EmbeddedMember.of("n2", directory), EmbeddedMember.of("n3", directory));
-        RaftGroup all =
-                RaftGroup.valueOf(id, members.stream().map(EmbeddedMember::peer).toList());
-        List<FileReplicationServer.Builder> builders = new ArrayList<>();
+        EmbeddedMember[] members = {member, cluster.member("n2"), cluster.member("n3")};
+        Map<EmbeddedMember, FileReplicationServer.Builder> builders = new HashMap<>();
         for (EmbeddedMember each : members) {
             // A busy machine must not cause an election.
             RaftProperties properties = each.properties();
             properties.set("raft.server.rpc.timeout.min", "4s");
             properties.set("raft.server.rpc.timeout.max", "5s");
-            builders.add(each.builder(all).setProperties(properties));
-            start(builders.get(builders.size() - 1));
+            builders.put(each, each.builder(cluster.group(members)).setProperties(properties));
+            cluster.start(builders.get(each));
         }
 
         for (int attempt = 1; ; attempt++) {
             await().atMost(TIMEOUT)
-                    .until(() ->
-                            servers.stream().allMatch(each -> each.group(id).fullyCaughtUp()));
-            FileReplicationServer leader = await().atMost(TIMEOUT)
-                    .until(() -> servers.stream().filter(this::leadsFiles).findAny(), Optional::isPresent)
-                    .orElseThrow();
+                    .until(() -> Stream.of(members)
+                            .allMatch(each -> cluster.server(each).group(id).fullyCaughtUp()));
+            EmbeddedMember leading = cluster.leader(members);
+            FileReplicationServer leader = cluster.server(leading);
             DivisionInfo closed =
                     leader.server().getDivision(leader.group(id).id()).getInfo();
             long term = closed.getCurrentTerm();
@@ -414,13 +375,7 @@ class FileReplicationServerTest {
             assertThat(attempt)
                     .as("leaders that were closed before they saw a later term")
                     .isLessThan(3);
-            int position = servers.indexOf(leader);
-            servers.set(position, builders.get(position).build());
-            servers.get(position).start();
+            cluster.start(builders.get(leading));
         }
-    }
-
-    private boolean leadsFiles(FileReplicationServer server) {
-        return server.group(id).parts().context.isLeader();
     }
 }

@@ -1,10 +1,8 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.EmbeddedMember.newPeer;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.testing.FreePorts;
-import io.filereplication.wire.ClusterSecrets;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -15,7 +13,6 @@ import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
@@ -38,10 +35,10 @@ import org.apache.ratis.util.CodeInjectionForTesting;
 import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 /**
  * A node's settings protect its Raft log from errors of Ratis 3.3.0. The test plays the leaders, and the node follows
@@ -49,7 +46,6 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @Tag("slow")
 class FollowerLogTest {
-    private static final byte[] SECRET = "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8);
     /** Terms that the node cannot reach by its own elections. */
     private static final long FIRST_TERM = 1_000;
 
@@ -58,37 +54,25 @@ class FollowerLogTest {
     /** The entry point of Ratis's log worker. */
     private static final String LOG_WRITER = "SegmentedRaftLogWorker.runWorker";
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster();
 
-    private final List<RaftPeer> peers = Stream.of("n1", "n2", "n3")
-            .map(id -> RaftPeer.newBuilder()
-                    .setId(id)
-                    .setAddress("127.0.0.1:" + FreePorts.next())
-                    .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
-                    .build())
-            .toList();
+    private final Path directory = cluster.directory();
+    private final EmbeddedMember member = cluster.member("n1");
+    private final List<RaftPeer> peers = List.of(member.peer(), newPeer("n2"), newPeer("n3"));
     private final RaftGroup group = RaftGroup.valueOf(RaftGroupId.randomId(), peers);
     private final BlockingQueue<AppendEntriesReplyProto> replies = new ArrayBlockingQueue<>(10);
     private final BlockingQueue<Throwable> errors = new ArrayBlockingQueue<>(10);
     /** The commit indexes that the leaders remember. */
     private final List<CommitInfoProto> commits = new ArrayList<>();
 
-    private FileReplicationNode node;
     private ManagedChannel channel;
     private StreamObserver<AppendEntriesRequestProto> requests;
 
     @BeforeEach
     void start() throws Exception {
-        node = FileReplicationNode.newBuilder()
-                .setPeer(peers.get(0))
-                .setGroup(group)
-                .setStorageRoot(directory.resolve("files"))
-                .setRaftDirectory(directory.resolve("raft"))
-                .setSecrets(ClusterSecrets.of("test", SECRET))
-                .setBootstrapTimeout(Duration.ZERO) // the other members never respond
-                .build();
-        node.start();
+        // The other members never respond.
+        cluster.start(member.nodeBuilder(group).setBootstrapTimeout(Duration.ZERO));
         channel = NettyChannelBuilder.forTarget(peers.get(0).getAddress())
                 .usePlaintext()
                 .build();
@@ -102,7 +86,7 @@ class FollowerLogTest {
     @AfterEach
     void stop() {
         channel.shutdownNow();
-        node.close();
+        cluster.stopAll();
     }
 
     @Test
@@ -206,10 +190,8 @@ class FollowerLogTest {
     @Test
     void doesNotConfirmAnEntryThatItCouldNotWrite() throws Exception {
         assertThat(ask(FIRST_TERM, null)).isEqualTo(AppendResult.SUCCESS);
-        Path log = directory
-                .resolve("raft")
-                .resolve(group.getGroupId().getUuid().toString())
-                .resolve("current");
+        Path log =
+                member.raft().resolve(group.getGroupId().getUuid().toString()).resolve("current");
         Files.move(log, directory.resolve("elsewhere"));
         send(FIRST_TERM, null, configuration(FIRST_TERM, 0));
         assertThat(errors.poll(60, TimeUnit.SECONDS)).isNotNull();

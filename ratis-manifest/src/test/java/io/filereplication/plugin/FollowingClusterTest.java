@@ -11,14 +11,10 @@ import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.testing.FreePorts;
-import io.filereplication.wire.ClusterSecrets;
-import java.io.Closeable;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -28,24 +24,21 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.SetConfigurationRequest;
-import org.apache.ratis.retry.RetryPolicies;
-import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.TimeDuration;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 
 /**
  * An operator changes only the members of the application's group. No peer has a data stream address, as after
@@ -56,11 +49,11 @@ import org.junit.jupiter.api.io.TempDir;
 class FollowingClusterTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final RaftGroupId id = RaftGroupId.randomId();
-    private final List<Server> made = new ArrayList<>();
+    private final Path directory = cluster.directory();
+    private final RaftGroupId id = cluster.id();
     private final Server n1 = new Server("n1");
     private final Server n2 = new Server("n2");
     private final Server n3 = new Server("n3");
@@ -69,17 +62,16 @@ class FollowingClusterTest {
     private List<RaftPeer> addresses = List.of();
 
     private final class Server {
+        final EmbeddedMember member;
         final RaftPeer peer;
-        final int port = FreePorts.next();
         FileReplicationServer server;
-        Closeable running = () -> {};
 
         Server(String name) {
+            member = cluster.member(name);
             peer = RaftPeer.newBuilder()
                     .setId(name)
-                    .setAddress("127.0.0.1:" + port)
+                    .setAddress(member.peer().getAddress())
                     .build();
-            made.add(this);
         }
 
         RaftPeer listener() {
@@ -88,43 +80,23 @@ class FollowingClusterTest {
                     .build();
         }
 
-        Path home() {
-            return directory.resolve(peer.getId().toString());
-        }
-
         /** Each start has another data port. */
         void start(RaftPeer... peers) throws Exception {
-            FileReplicationServer.Builder builder = FileReplicationServer.newBuilder()
-                    .setServerId(peer.getId())
-                    .setGroup(RaftGroup.valueOf(id, peers))
+            FileReplicationServer.Builder builder = member.builder(RaftGroup.valueOf(id, peers))
                     .setProperties(properties())
                     .setStateMachine(new BaseStateMachine())
-                    .setFiles(home(), FreePorts.next())
-                    .configureGroups(settings -> settings.withAddresses(addresses))
-                    .configurePlugin(plugin -> plugin.setSecrets(ClusterSecrets.of(
-                            "k1", "0123456789abcdefghijklmnopqrstuv".getBytes(StandardCharsets.US_ASCII))));
-            server = (follows ? builder : builder.followMembers(false)).build();
-            running = server::close;
-            server.start();
+                    .setFiles(member.data(), FreePorts.next())
+                    .configureGroups(settings -> settings.withAddresses(addresses));
+            server = cluster.start(follows ? builder : builder.followMembers(false));
         }
 
         void startWithoutPlugin(RaftPeer... peers) throws IOException {
-            RaftServer stock = RaftServer.newBuilder()
-                    .setServerId(peer.getId())
-                    .setGroup(RaftGroup.valueOf(id, peers))
-                    .setProperties(properties())
-                    .setStateMachine(new BaseStateMachine())
-                    .build();
-            running = stock;
-            stock.start();
+            cluster.start(member.ratisBuilder(properties(), new Parameters(), any -> new BaseStateMachine())
+                    .setGroup(RaftGroup.valueOf(id, peers)));
         }
 
         private RaftProperties properties() {
-            RaftProperties properties = new RaftProperties();
-            RaftServerConfigKeys.setStorageDir(
-                    properties, List.of(home().resolve("raft").toFile()));
-            GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
-            GrpcConfigKeys.Server.setPort(properties, port);
+            RaftProperties properties = member.plainProperties();
             RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(1, TimeUnit.SECONDS));
             RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(2, TimeUnit.SECONDS));
             RaftServerConfigKeys.Rpc.setSlownessTimeout(properties, TimeDuration.valueOf(100, TimeUnit.MILLISECONDS));
@@ -132,8 +104,8 @@ class FollowingClusterTest {
             return properties;
         }
 
-        void stop() throws IOException {
-            running.close();
+        void stop() {
+            cluster.stop(member);
         }
 
         ReplicatedGroup group() {
@@ -141,9 +113,7 @@ class FollowingClusterTest {
         }
 
         void put(String path) throws Exception {
-            await().atMost(TIMEOUT).until(() -> group().fullyCaughtUp());
-            group().files()
-                    .put(FilePath.of(path), Files.writeString(directory.resolve("source"), path), Attributes.NONE);
+            cluster.put(server, path);
         }
 
         boolean setVotersIfLeader(List<RaftPeer> voters) throws IOException {
@@ -153,8 +123,7 @@ class FollowingClusterTest {
         }
 
         void awaitFile(String path) {
-            await().atMost(TIMEOUT)
-                    .until(() -> Files.exists(home().resolve("files").resolve(path)));
+            cluster.awaitFile(member, path);
         }
 
         Optional<Problem> problem(Code code) {
@@ -181,24 +150,12 @@ class FollowingClusterTest {
         }
     }
 
-    @AfterEach
-    void stop() throws IOException {
-        for (Server each : made) {
-            each.stop();
-        }
-    }
-
     private void setVoters(Server... voters) throws IOException {
         setMembers(Stream.of(voters).map(each -> each.peer).toList(), List.of());
     }
 
     private void setMembers(List<RaftPeer> voters, List<RaftPeer> listeners) throws IOException {
-        try (RaftClient client = RaftClient.newBuilder()
-                .setRaftGroup(RaftGroup.valueOf(id, n1.peer, n2.peer))
-                .setProperties(new RaftProperties())
-                .setRetryPolicy(
-                        RetryPolicies.retryUpToMaximumCountWithFixedSleep(400, TimeDuration.ONE_SECOND.multiply(0.2)))
-                .build()) {
+        try (RaftClient client = cluster.newClient(n1.member, n2.member)) {
             assertThat(client.admin().setConfiguration(voters, listeners).isSuccess())
                     .isTrue();
         }
@@ -313,7 +270,7 @@ class FollowingClusterTest {
         n2.start(n1.peer, n2.peer);
         n1.put("a");
         n2.put("b");
-        stop();
+        cluster.stopAll();
 
         Server moved = new Server("n2");
         addresses = List.of(n1.peer, moved.peer);
@@ -446,7 +403,7 @@ class FollowingClusterTest {
                         .anyMatch(problem -> problem.sentence().contains("n1 is waiting for files")));
         n2.group().resumePulling();
         n1.group().awaitRemoved(n1.peer.getId(), TIMEOUT);
-        assertThat(n2.home().resolve("files/a")).exists();
+        assertThat(n2.member.data().resolve("files/a")).exists();
     }
 
     @Test
@@ -463,13 +420,7 @@ class FollowingClusterTest {
         n1.awaitMembers(List.of(n1.peer, n2.peer), List.of());
 
         // The leader of the files becomes a listener, while the other server leads the application's group.
-        Server leader = await().atMost(TIMEOUT)
-                .until(
-                        () -> Stream.of(n1, n2)
-                                .filter(each -> each.group().parts().context.isLeader())
-                                .findAny(),
-                        Optional::isPresent)
-                .orElseThrow();
+        Server leader = cluster.leader(n1.member, n2.member).equals(n1.member) ? n1 : n2;
         Server other = leader == n1 ? n2 : n1;
         try (RaftClient client = RaftClient.newBuilder()
                 .setRaftGroup(RaftGroup.valueOf(id, n1.peer, n2.peer))

@@ -1,12 +1,14 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.EmbeddedMember.peersOf;
+import static io.filereplication.plugin.LocalCluster.addGroup;
+import static io.filereplication.plugin.LocalCluster.deleteGroup;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assertions.assertAll;
 
-import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
@@ -17,7 +19,6 @@ import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -25,7 +26,6 @@ import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.ClientId;
-import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -35,12 +35,10 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.TimeDuration;
 import org.apache.ratis.util.function.CheckedRunnable;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -51,56 +49,23 @@ import org.junit.jupiter.params.provider.ValueSource;
 class GroupRemovalTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final List<FileReplicationServer> servers = new ArrayList<>();
-    private final RaftGroupId id = RaftGroupId.randomId();
+    private final Path directory = cluster.directory();
+    private final RaftGroupId id = cluster.id();
     private final RaftGroupId ofFiles = GroupBeside.idOf(id);
-    private EmbeddedMember member;
-    private RaftGroup group;
-
-    @BeforeEach
-    void createMember() throws IOException {
-        member = EmbeddedMember.of("n1", directory);
-        group = RaftGroup.valueOf(id, member.peer());
-    }
-
-    @AfterEach
-    void close() {
-        servers.forEach(FileReplicationServer::close);
-    }
-
-    private FileReplicationServer start(FileReplicationServer.Builder builder) throws IOException {
-        FileReplicationServer server = builder.build();
-        servers.add(server);
-        server.start();
-        return server;
-    }
-
-    private void put(FileReplicationServer server, String path) throws Exception {
-        await().atMost(TIMEOUT).until(() -> server.group(id).fullyCaughtUp());
-        server.files(id).put(FilePath.of(path), Files.writeString(directory.resolve("source"), path), Attributes.NONE);
-    }
+    private final EmbeddedMember member = cluster.member("n1");
+    private final EmbeddedMember n2 = cluster.member("n2");
+    private final EmbeddedMember n3 = cluster.member("n3");
+    private final RaftGroup group = cluster.group(member);
 
     private void assertHasFiles(FileReplicationServer server, String... paths) throws Exception {
-        put(server, "new");
+        cluster.put(server, "new");
         for (String path : paths) {
             assertThat(server.files(id).get(FilePath.of(path))).isNotNull();
             assertThat(server.files(id).awaitLocal(FilePath.of(path), TIMEOUT)).succeedsWithin(TIMEOUT);
         }
-    }
-
-    private static void add(FileReplicationServer server, RaftGroup added) throws IOException {
-        RaftServer raft = server.server();
-        var request = GroupManagementRequest.newAdd(ClientId.randomId(), raft.getId(), 1, added, false);
-        assertThat(raft.groupManagement(request).isSuccess()).isTrue();
-    }
-
-    private static void removeAndDelete(FileReplicationServer server, RaftGroupId removed) throws IOException {
-        RaftServer raft = server.server();
-        var request = GroupManagementRequest.newRemove(ClientId.randomId(), raft.getId(), 1, removed, true, false);
-        assertThat(raft.groupManagement(request).isSuccess()).isTrue();
     }
 
     private RaftClient client() {
@@ -142,11 +107,11 @@ class GroupRemovalTest {
         if (ships) {
             builder.configurePlugin(FileReplicationPlugin.Builder::shipSnapshots);
         }
-        FileReplicationServer server = start(builder);
-        put(server, "a");
+        FileReplicationServer server = cluster.start(builder);
+        cluster.put(server, "a");
 
         try (RaftClient client = client()) {
-            client.getGroupManagementApi(member.peer().getId()).remove(ofFiles, deletes, renames);
+            client.getGroupManagementApi(member.id()).remove(ofFiles, deletes, renames);
         }
 
         assertThat(server.group(id).raftProblem()).hasValueSatisfying(problem -> {
@@ -155,21 +120,21 @@ class GroupRemovalTest {
         });
         await().atMost(TIMEOUT).until(() -> !server.group(id).fullyCaughtUp());
         assertThat(server.group(id).members().here().toString()).contains("file_group_removed");
-        assertThatThrownBy(() -> add(server, RaftGroup.valueOf(ofFiles, member.peer())))
+        assertThatThrownBy(() -> addGroup(server.server(), RaftGroup.valueOf(ofFiles, member.peer()), false))
                 .hasStackTraceContaining("restart this server");
         server.close();
         assertThat(raftDirectory("")).doesNotExist();
-        assertHasFiles(start(builder), "a");
+        assertHasFiles(cluster.start(builder), "a");
     }
 
     @Test
     void theFilesReturnWithTheApplicationsGroupAfterBothWereRemoved() throws Exception {
-        FileReplicationServer server = start(member.builder(group));
-        put(server, "a");
+        FileReplicationServer server = cluster.start(member.builder(group));
+        cluster.put(server, "a");
 
-        removeAndDelete(server, ofFiles);
-        removeAndDelete(server, id);
-        add(server, group);
+        deleteGroup(server.server(), ofFiles);
+        deleteGroup(server.server(), id);
+        addGroup(server.server(), group, false);
 
         assertHasFiles(server, "a");
     }
@@ -177,8 +142,7 @@ class GroupRemovalTest {
     /** A large manifest takes seconds to load. */
     @Test
     void theApplicationsGroupMayBeRemovedWhileTheFileGroupStarts() throws Exception {
-        FileReplicationServer server = member.builder(group).build();
-        servers.add(server);
+        FileReplicationServer server = cluster.build(member.builder(group));
         GroupTable table = server.plugin().groups();
         CompletableFuture<Void> starting = new CompletableFuture<>();
         CompletableFuture<Void> polled = new CompletableFuture<>();
@@ -192,27 +156,27 @@ class GroupRemovalTest {
         server.start();
         assertThat(starting).succeedsWithin(TIMEOUT);
 
-        removeAndDelete(server, id);
+        deleteGroup(server.server(), id);
         // The owner looks for removed groups every second.
         table.scheduler.executeAfter(Duration.ofSeconds(2), () -> polled.complete(null));
         assertThat(delayedStart).succeedsWithin(TIMEOUT);
 
         await().atMost(TIMEOUT)
                 .untilAsserted(() -> assertThat(server.server().getGroupIds()).isEmpty());
-        add(server, group);
+        addGroup(server.server(), group, false);
         assertHasFiles(server, "new");
     }
 
     @Test
     void theFilesReturnWithAGroupThatIsAddedRightAfterTheStart() throws Exception {
-        FileReplicationServer server = start(member.builder(group));
-        put(server, "a");
-        removeAndDelete(server, id);
+        FileReplicationServer server = cluster.start(member.builder(group));
+        cluster.put(server, "a");
+        deleteGroup(server.server(), id);
         server.close();
 
-        FileReplicationServer restarted = start(member.builder());
+        FileReplicationServer restarted = cluster.start(member.builder());
         String log = logOf(() -> {
-            add(restarted, group);
+            addGroup(restarted.server(), group, false);
             assertHasFiles(restarted, "a");
         });
 
@@ -223,14 +187,14 @@ class GroupRemovalTest {
     void aRemovedGroupHasRunAndIsNotRecoveredWithoutItsLog() throws Exception {
         RaftProperties properties = member.properties();
         RaftServerConfigKeys.Snapshot.setAutoTriggerEnabled(properties, true);
-        FileReplicationServer server = start(member.builder(group).setProperties(properties));
-        put(server, "a");
-        String log = logOf(() -> removeAndDelete(server, ofFiles));
+        FileReplicationServer server = cluster.start(member.builder(group).setProperties(properties));
+        cluster.put(server, "a");
+        String log = logOf(() -> deleteGroup(server.server(), ofFiles));
         server.close();
         FileReplicationNode.Builder survivor = FileReplicationNode.newBuilder()
                 .setPeer(member.peer())
                 .setGroup(RaftGroup.valueOf(ofFiles, member.peer()))
-                .setStorageRoot(member.data().resolve("files"))
+                .setStorageRoot(member.files())
                 .setRaftDirectory(member.raft());
 
         assertAll(
@@ -240,19 +204,19 @@ class GroupRemovalTest {
                         .isTrue(),
                 () -> assertThatThrownBy(survivor::recover).hasMessageContaining("start the server"));
 
-        assertHasFiles(start(member.builder(group)), "a");
+        assertHasFiles(cluster.start(member.builder(group)), "a");
     }
 
     @Test
     void aDirectoryThatCannotBeMovedIsNotDeleted() throws Exception {
-        FileReplicationServer server = start(member.builder(group));
-        put(server, "a");
+        FileReplicationServer server = cluster.start(member.builder(group));
+        cluster.put(server, "a");
         Files.createDirectories(raftDirectory(".removed").resolve("obstacle"));
 
-        assertThatThrownBy(() -> removeAndDelete(server, ofFiles)).hasStackTraceContaining("must stay");
+        assertThatThrownBy(() -> deleteGroup(server.server(), ofFiles)).hasStackTraceContaining("must stay");
 
         server.close();
-        assertHasFiles(start(member.builder(group)), "a");
+        assertHasFiles(cluster.start(member.builder(group)), "a");
         assertThat(raftDirectory(".removed")).doesNotExist();
     }
 
@@ -260,32 +224,27 @@ class GroupRemovalTest {
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     void theFilesReturnToAServerThatHadLeftWithoutWaiting(boolean startsWithGroup) throws Exception {
-        List<EmbeddedMember> members =
-                List.of(member, EmbeddedMember.of("n2", directory), EmbeddedMember.of("n3", directory));
-        List<RaftPeer> peers = members.stream().map(EmbeddedMember::peer).toList();
-        group = RaftGroup.valueOf(id, peers);
-        for (EmbeddedMember each : members) {
-            start(each.builder(group));
+        RaftGroup all = cluster.group(member, n2, n3);
+        FileReplicationServer leaving = cluster.start(member.builder(all));
+        FileReplicationServer staying = cluster.start(n2.builder(all));
+        FileReplicationServer third = cluster.start(n3.builder(all));
+        for (FileReplicationServer each : List.of(leaving, staying, third)) {
+            cluster.put(each, "a");
         }
-        for (FileReplicationServer each : servers) {
-            put(each, "a");
-        }
-        FileReplicationServer leaving = servers.get(0);
-        FileReplicationServer staying = servers.get(1);
 
-        removeAndDelete(leaving, id);
+        deleteGroup(leaving.server(), id);
         leaving.close();
-        setMembers(peers.subList(1, 3));
-        staying.group(id).awaitRemoved(member.peer().getId(), TIMEOUT);
-        put(staying, "b");
+        setMembers(peersOf(n2, n3));
+        staying.group(id).awaitRemoved(member.id(), TIMEOUT);
+        cluster.put(staying, "b");
 
         FileReplicationServer returned =
-                start(startsWithGroup ? member.builder(RaftGroup.valueOf(id)) : member.builder());
+                cluster.start(startsWithGroup ? member.builder(RaftGroup.valueOf(id)) : member.builder());
         if (!startsWithGroup) {
-            add(returned, RaftGroup.valueOf(id));
+            addGroup(returned.server(), RaftGroup.valueOf(id), false);
         }
         await().atMost(TIMEOUT).ignoreExceptions().untilAsserted(() -> assertReportsRemoval(returned));
-        setMembers(peers);
+        setMembers(peersOf(member, n2, n3));
 
         assertHasFiles(returned, "a", "b");
     }
@@ -293,8 +252,8 @@ class GroupRemovalTest {
     /** Tries the two servers that stay, until one leads. A client would fail at the server that has left. */
     private void setMembers(List<RaftPeer> peers) {
         await().atMost(TIMEOUT)
-                .until(() -> setMembers(servers.get(1).server(), peers)
-                        || setMembers(servers.get(2).server(), peers));
+                .until(() -> setMembers(cluster.server(n2).server(), peers)
+                        || setMembers(cluster.server(n3).server(), peers));
     }
 
     private boolean setMembers(RaftServer server, List<RaftPeer> peers) throws IOException {

@@ -13,11 +13,9 @@ import io.filereplication.FollowedViews;
 import io.filereplication.Problem;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.time.Scheduler;
-import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -27,8 +25,6 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.FutureTask;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.grpc.GrpcConfigKeys;
-import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
@@ -37,10 +33,9 @@ import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.function.CheckedRunnable;
-import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -51,15 +46,11 @@ class HostEndsTest {
     private static final RaftGroupId GROUP = RaftGroupId.randomId();
     private static final FilePath FILE = FilePath.of("file");
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(BOUND);
 
-    private EmbeddedMember member;
-
-    @BeforeEach
-    void createMember() throws IOException {
-        member = EmbeddedMember.of("n1", directory);
-    }
+    private final Path directory = cluster.directory();
+    private final EmbeddedMember member = cluster.member("n1");
 
     /** Closes a server, a node or a plugin in a shutdown hook, and starts it while its Raft port is taken. */
     static final class Program {
@@ -91,8 +82,7 @@ class HostEndsTest {
                 System.out.println("the hook has ended");
                 return null;
             })));
-            int port = GrpcConfigKeys.Server.port(member.properties());
-            try (ServerSocket unused = new ServerSocket(port, 1, InetAddress.getLoopbackAddress())) {
+            try (ServerSocket unused = new ServerSocket(member.raftPort(), 1, InetAddress.getLoopbackAddress())) {
                 start.run();
             }
         }
@@ -101,27 +91,15 @@ class HostEndsTest {
     /** A server that the application builds itself. */
     private record OwnServer(FileReplicationPlugin plugin, RaftServer server) implements AutoCloseable {
         static OwnServer build(EmbeddedMember member, StateMachine own) throws Exception {
-            RaftProperties properties = OwnedServer.ownProperties(member.properties());
-            NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
-            NettyConfigKeys.DataStream.setPort(properties, member.dataPort());
+            RaftProperties properties = member.prepareForPlugin(OwnedServer.ownProperties(member.properties()));
             Parameters parameters = new Parameters();
-            FileReplicationPlugin plugin = FileReplicationPlugin.newBuilder()
-                    .setServerId(member.peer().getId())
-                    .setProperties(properties)
-                    .setParameters(parameters)
-                    .setSecrets(ClusterSecrets.fromFile(member.data().resolve("secret")))
-                    .addGroupBeside(GroupSettings.of(GROUP, member.data().resolve("files")))
+            FileReplicationPlugin plugin = member.pluginBuilder(properties, parameters)
+                    .addGroupBeside(GroupSettings.of(GROUP, member.files()))
                     .build();
-            return new OwnServer(
-                    plugin,
-                    RaftServer.newBuilder()
-                            .setServerId(member.peer().getId())
-                            .setGroup(RaftGroup.valueOf(GROUP, member.peer()))
-                            .setProperties(properties)
-                            .setParameters(parameters)
-                            .setStateMachineRegistry(plugin.registry(id -> own))
-                            .setOption(RaftStorage.StartupOption.RECOVER)
-                            .build());
+            RaftServer server = member.ratisBuilder(properties, parameters, plugin.registry(id -> own))
+                    .setGroup(RaftGroup.valueOf(GROUP, member.peer()))
+                    .build();
+            return new OwnServer(plugin, server);
         }
 
         @Override
@@ -220,7 +198,7 @@ class HostEndsTest {
             node.start();
             ReplicatedGroup group = node.group();
             Scheduler worker = group.parts().context.newScheduler("test", 1);
-            node.files().put(FILE, source(), NONE);
+            node.files().put(FILE, cluster.source("content"), NONE);
             views.acquireCurrent(BOUND).close();
             views.onNewView(fail);
             var unused = node.files().awaitCurrent().thenRun(fail);
@@ -253,7 +231,7 @@ class HostEndsTest {
     void aFailingProblemSourceIsAProblemThatNeedsNoRestart() throws Exception {
         try (FileReplicationNode node = node(member).build()) {
             node.start();
-            node.files().put(FILE, source(), NONE);
+            node.files().put(FILE, cluster.source("content"), NONE);
             node.group().addProblemSource(() -> {
                 throw new NoClassDefFoundError("of the application");
             });
@@ -312,10 +290,6 @@ class HostEndsTest {
                 step.run();
             }
         };
-    }
-
-    private Path source() throws IOException {
-        return Files.writeString(directory.resolve("source"), "content");
     }
 
     private static FileReplicationServer server(EmbeddedMember member, StateMachine own) throws IOException {

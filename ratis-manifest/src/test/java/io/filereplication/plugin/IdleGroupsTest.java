@@ -1,5 +1,7 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.EmbeddedMember.peersOf;
+import static io.filereplication.plugin.LocalCluster.addGroup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -9,7 +11,6 @@ import io.filereplication.FilePath;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.status.proto.StatusProtocol.PollProto;
 import io.filereplication.testing.FreePorts;
-import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -18,19 +19,12 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
-import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
-import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.proto.RaftProtos.RaftClientRequestProto;
-import org.apache.ratis.protocol.ClientId;
-import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.protocol.RaftPeer;
-import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
@@ -41,12 +35,12 @@ import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.apache.ratis.thirdparty.io.grpc.ServerTransportFilter;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.SizeInBytes;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -60,16 +54,13 @@ class IdleGroupsTest {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final int raftPort = FreePorts.next();
-    private final int streamPort = FreePorts.next();
-    private final RaftPeer self = RaftPeer.newBuilder()
-            .setId("idle" + raftPort)
-            .setAddress("127.0.0.1:" + raftPort)
-            .setDataStreamAddress("127.0.0.1:" + streamPort)
-            .build();
+    private final Path directory = cluster.directory();
+    private final EmbeddedMember self = cluster.member("idle" + FreePorts.next());
+    private final EmbeddedMember near = cluster.member("n1");
+    private final EmbeddedMember far = cluster.member("n2");
     private final List<RaftGroupId> groups =
             Stream.generate(RaftGroupId::randomId).limit(GROUPS).toList();
 
@@ -78,31 +69,16 @@ class IdleGroupsTest {
     void groupsThatWereUsedKeepNoThreadOfTheirOwn(boolean shipsSnapshots) throws Exception {
         RaftProperties properties = properties();
         Parameters parameters = new Parameters();
-        FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder()
-                .setServerId(self.getId())
-                .setProperties(properties)
-                .setParameters(parameters)
-                .setSecrets(ClusterSecrets.of("test", new byte[32]));
+        FileReplicationPlugin.Builder builder = self.pluginBuilder(properties, parameters);
         try (FileReplicationPlugin plugin = (shipsSnapshots ? builder.shipSnapshots() : builder).build();
-                RaftServer server = RaftServer.newBuilder()
-                        .setServerId(self.getId())
-                        .setProperties(properties)
-                        .setParameters(parameters)
-                        .setStateMachineRegistry(plugin.registry())
-                        .build()) {
-            server.start();
+                RaftServer server = cluster.start(self.ratisBuilder(properties, parameters, plugin.registry()))) {
             plugin.start(server);
             for (RaftGroupId group : groups) {
                 plugin.addGroup(GroupSettings.of(group, directory.resolve(group.toString()))
                         .withEvents(new FileEvents() {}));
-                server.groupManagement(GroupManagementRequest.newAdd(
-                        ClientId.randomId(),
-                        self.getId(),
-                        CallId.getAndIncrement(),
-                        RaftGroup.valueOf(group, self),
-                        true));
+                addGroup(server, RaftGroup.valueOf(group, self.peer()), true);
             }
-            Path source = Files.writeString(directory.resolve("source"), "content");
+            Path source = cluster.source("content");
             for (RaftGroupId group : groups) {
                 plugin.group(group).files().put(FilePath.of("file"), source, Attributes.NONE);
                 plugin.group(group).files().awaitCurrent().get();
@@ -125,76 +101,51 @@ class IdleGroupsTest {
     @Test
     @EnabledOnOs(OS.LINUX)
     void moreGroupsNeedNoMoreConnections() throws Exception {
-        EmbeddedMember near = EmbeddedMember.of("n1", directory);
-        EmbeddedMember far = EmbeddedMember.of("n2", directory);
-        Path source = Files.writeString(directory.resolve("source"), "content");
-        try (FileReplicationServer first = near.builder().build();
-                FileReplicationServer second = far.builder().build()) {
-            first.start();
-            second.start();
-            List<RaftGroupId> some = groups.subList(0, 4);
-            for (RaftGroupId id : some) {
-                RaftGroup group = RaftGroup.valueOf(id, near.peer(), far.peer());
-                for (RaftServer server : List.of(first.server(), second.server())) {
-                    server.groupManagement(
-                            GroupManagementRequest.newAdd(ClientId.randomId(), server.getId(), 0, group, false));
-                }
-            }
-            await().atMost(TIMEOUT)
-                    .until(() -> some.stream()
-                            .allMatch(id -> first.group(id).fullyCaughtUp()
-                                    && second.group(id).fullyCaughtUp()));
-            for (RaftGroupId id : some) {
-                first.files(id).put(FilePath.of("file"), source, Attributes.NONE);
-            }
-
-            // A probe of the port may be open too.
-            assertThat(connectionsTo(far.peer().getDataStreamAddress())).isLessThanOrEqualTo(2);
-            // Ratis has one for entries and one for heartbeats.
-            await().atMost(TIMEOUT)
-                    .untilAsserted(() ->
-                            assertThat(connectionsTo(far.peer().getAddress())).isBetween(1L, 3L));
+        List<RaftGroupId> some = groups.subList(0, 4);
+        startWith(some);
+        for (RaftGroupId id : some) {
+            cluster.server(near).files(id).put(FilePath.of("file"), cluster.source("content"), Attributes.NONE);
         }
+
+        // A probe of the port may be open too.
+        assertThat(connectionsTo(far.peer().getDataStreamAddress())).isLessThanOrEqualTo(2);
+        // Ratis has one for entries and one for heartbeats.
+        await().atMost(TIMEOUT)
+                .untilAsserted(
+                        () -> assertThat(connectionsTo(far.peer().getAddress())).isBetween(1L, 3L));
     }
 
     @Test
     void aRestartOpensFewerConnectionsThanItHasGroupsAndTheGroupsShareTheirProbes() throws Exception {
-        List<EmbeddedMember> members = List.of(EmbeddedMember.of("n1", directory), EmbeddedMember.of("n2", directory));
-        RaftPeer[] peers = members.stream().map(EmbeddedMember::peer).toArray(RaftPeer[]::new);
-        try (FileReplicationServer first = members.get(0).builder().build();
-                FileReplicationServer second = members.get(1).builder().build()) {
-            first.start();
-            second.start();
-            for (RaftGroupId id : groups) {
-                for (RaftServer server : List.of(first.server(), second.server())) {
-                    server.groupManagement(GroupManagementRequest.newAdd(
-                            ClientId.randomId(), server.getId(), 0, RaftGroup.valueOf(id, peers), false));
-                }
-            }
-            awaitCaughtUp(first, second);
-        }
+        startWith(groups);
+        cluster.stop(far, near);
 
         Arrivals arrivals = new Arrivals();
-        try (FileReplicationServer first = members.get(0).builder().build();
-                FileReplicationServer second = members.get(1)
-                        .builder()
-                        .setParameters(arrivals.parameters())
-                        .build()) {
-            second.start();
-            first.start();
-            awaitCaughtUp(first, second);
+        FileReplicationServer first = cluster.build(near.builder());
+        cluster.start(far.builder().setParameters(arrivals.parameters()));
+        first.start();
+        awaitCaughtUp(groups);
 
-            // Ratis needs two and the plugin one. A busy machine replaces some after timeouts.
-            assertThat(arrivals.connections).hasValueLessThan(GROUPS);
-            await().atMost(TIMEOUT).until(arrivals::hadOnlyPollsForSomeRounds);
-        }
+        // Ratis needs two and the plugin one. A busy machine replaces some after timeouts.
+        assertThat(arrivals.connections).hasValueLessThan(GROUPS);
+        await().atMost(TIMEOUT).until(arrivals::hadOnlyPollsForSomeRounds);
     }
 
-    private void awaitCaughtUp(FileReplicationServer first, FileReplicationServer second) {
+    private void startWith(List<RaftGroupId> ids) throws IOException {
+        List<FileReplicationServer> servers = List.of(cluster.start(near.builder()), cluster.start(far.builder()));
+        for (RaftGroupId id : ids) {
+            for (FileReplicationServer each : servers) {
+                addGroup(each.server(), RaftGroup.valueOf(id, peersOf(near, far)), false);
+            }
+        }
+        awaitCaughtUp(ids);
+    }
+
+    private void awaitCaughtUp(List<RaftGroupId> ids) {
         await().atMost(TIMEOUT)
-                .until(() -> groups.stream()
-                        .allMatch(id -> first.group(id).fullyCaughtUp()
-                                && second.group(id).fullyCaughtUp()));
+                .until(() -> ids.stream()
+                        .allMatch(id -> cluster.server(near).group(id).fullyCaughtUp()
+                                && cluster.server(far).group(id).fullyCaughtUp()));
     }
 
     /** Counts the connections and requests that arrive at a Raft port. */
@@ -257,30 +208,21 @@ class IdleGroupsTest {
     private List<String> ourThreads() {
         return Thread.getAllStackTraces().keySet().stream()
                 .map(Thread::getName)
-                .filter(name ->
-                        namesAGroup(name) || name.matches(self.getId() + "-(.*-)?(timer|worker-\\d+|answer-\\d+)"))
+                .filter(name -> namesAGroup(name) || name.matches(self.id() + "-(.*-)?(timer|worker-\\d+|answer-\\d+)"))
                 .toList();
     }
 
     private boolean namesAGroup(String thread) {
         return groups.stream()
-                .anyMatch(group -> thread.startsWith(self.getId() + "-" + group)
+                .anyMatch(group -> thread.startsWith(self.id() + "-" + group)
                         || thread.equals("manifest-snapshot-" + RaftIds.groupId(group)));
     }
 
     private RaftProperties properties() {
-        RaftProperties properties = new RaftProperties();
-        RaftServerConfigKeys.setStorageDir(
-                properties, List.of(directory.resolve("raft").toFile()));
-        RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
-        RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);
+        RaftProperties properties = self.prepareForPlugin(self.plainProperties());
         RaftServerConfigKeys.Log.setPreallocatedSize(properties, SizeInBytes.valueOf("64KB"));
         RaftServerConfigKeys.Snapshot.setAutoTriggerEnabled(properties, true);
         RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, 4);
-        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
-        NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
-        GrpcConfigKeys.Server.setPort(properties, raftPort);
-        NettyConfigKeys.DataStream.setPort(properties, streamPort);
         return properties;
     }
 }

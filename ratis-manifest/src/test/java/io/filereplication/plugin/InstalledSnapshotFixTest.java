@@ -1,31 +1,25 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.EmbeddedMember.newPeer;
+import static io.filereplication.plugin.LocalCluster.addGroup;
+import static io.filereplication.plugin.LocalCluster.deleteGroup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.filereplication.testing.FreePorts;
-import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.workaround.InstalledSnapshotFix;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
-import java.nio.file.Path;
 import java.security.MessageDigest;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.IntStream;
-import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.server.GrpcServices;
-import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
@@ -41,7 +35,6 @@ import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.StateMachineLogEntryProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
 import org.apache.ratis.protocol.ClientId;
-import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -63,10 +56,9 @@ import org.apache.ratis.util.CodeInjectionForTesting;
 import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -82,25 +74,13 @@ class InstalledSnapshotFixTest {
     /** The entry point of Ratis's log worker. */
     private static final String LOG_WRITER = "SegmentedRaftLogWorker.runWorker";
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster();
 
-    private final List<RaftPeer> peers = IntStream.rangeClosed(1, 4)
-            .mapToObj(i -> RaftPeer.newBuilder()
-                    .setId("n" + i)
-                    .setAddress("127.0.0.1:" + FreePorts.next())
-                    .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
-                    .build())
-            .toList();
-    private final RaftGroupId group = RaftGroupId.randomId();
-    private final List<AutoCloseable> opened = new ArrayList<>();
-
-    @AfterEach
-    void close() throws Exception {
-        for (AutoCloseable each : opened) {
-            each.close();
-        }
-    }
+    private final EmbeddedMember n1 = cluster.member("n1");
+    private final EmbeddedMember n2 = cluster.member("n2");
+    private final List<RaftPeer> peers = List.of(n1.peer(), n2.peer(), newPeer("n3"), newPeer("n4"));
+    private final RaftGroupId group = cluster.id();
 
     @Test
     void theStatesAgree() throws Exception {
@@ -116,7 +96,7 @@ class InstalledSnapshotFixTest {
     /** The leader may send a snapshot to a member that was removed and comes back, although its log has all entries. */
     @Test
     void aLogWithTheEntriesOfTheSnapshotStays() throws Exception {
-        RaftServer server = start(0, true);
+        RaftServer server = start(n1, true);
         LogEntryProto third = word(FIRST_TERM, 2, "kept 2");
         LogEntryProto last = word(FIRST_TERM, 3, "kept 3");
         assertThat(append(
@@ -142,7 +122,7 @@ class InstalledSnapshotFixTest {
     void aGroupThatIsAddedAgainDoesNotWaitForATruncationOfItsFormerLog(boolean isForSnapshot) throws Exception {
         LogEntryProto start = configuration(FIRST_TERM, 0, peers);
         LogEntryProto replacing = word(SECOND_TERM, 1, "kept 1");
-        try (RaftServer before = start(0, true)) {
+        try (RaftServer before = start(n1, true)) {
             assertThat(append(before, FIRST_TERM, null, start, word(FIRST_TERM, 1, "lost 1")))
                     .isEqualTo(AppendResult.SUCCESS);
         }
@@ -150,21 +130,19 @@ class InstalledSnapshotFixTest {
         CompletableFuture<Boolean> disk = new CompletableFuture<>();
         CodeInjectionForTesting.put(LOG_WRITER, (self, other, arguments) -> disk.join());
         try {
-            server = start(0, true);
+            server = start(n1, true);
             if (isForSnapshot) {
                 assertThat(install(server, replacing, "kept 1")).isNull();
             } else {
                 assertThat(append(server, SECOND_TERM, start, replacing)).isEqualTo(AppendResult.INCONSISTENCY);
             }
-            server.groupManagement(
-                    GroupManagementRequest.newRemove(ClientId.randomId(), server.getId(), 1, group, true, false));
+            deleteGroup(server, group);
         } finally {
             disk.complete(true);
             CodeInjectionForTesting.remove(LOG_WRITER);
         }
 
-        server.groupManagement(GroupManagementRequest.newAdd(
-                ClientId.randomId(), server.getId(), 2, RaftGroup.valueOf(group, peers), true));
+        addGroup(server, RaftGroup.valueOf(group, peers), true);
 
         assertThat(install(server, replacing, "kept 1")).isEqualTo(InstallSnapshotResult.SUCCESS);
         assertThat(append(server, SECOND_TERM, replacing, word(SECOND_TERM, 2, "kept 2")))
@@ -173,10 +151,10 @@ class InstalledSnapshotFixTest {
 
     private List<String> stateOfTheOtherServer(boolean isFixed) throws Exception {
         LogEntryProto start = configuration(FIRST_TERM, 0, peers);
-        try (RaftServer behind = start(1, isFixed)) {
+        try (RaftServer behind = start(n2, isFixed)) {
             assertThat(append(behind, FIRST_TERM, null, start)).isEqualTo(AppendResult.SUCCESS);
         }
-        RaftServer first = start(0, isFixed);
+        RaftServer first = start(n1, isFixed);
         assertThat(append(
                         first,
                         FIRST_TERM,
@@ -195,48 +173,24 @@ class InstalledSnapshotFixTest {
         assertThat(append(first, SECOND_TERM, members, word(SECOND_TERM, 4, "kept 4")))
                 .isEqualTo(AppendResult.SUCCESS);
 
-        RaftServer second = start(1, isFixed);
+        RaftServer second = start(n2, isFixed);
         await().atMost(Duration.ofSeconds(60)).until(() -> words(second).contains("kept 4"));
         assertThat(words(first)).containsExactly("kept 1", "kept 2", "kept 4");
         return words(second);
     }
 
-    private RaftServer start(int number, boolean isFixed) throws Exception {
-        RaftPeer self = peers.get(number);
-        RaftProperties properties = new RaftProperties();
-        RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
-        RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);
+    private RaftServer start(EmbeddedMember member, boolean isFixed) throws Exception {
+        RaftProperties properties = member.prepareForPlugin(member.plainProperties());
         RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(500, TimeUnit.MILLISECONDS));
         RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(1_000, TimeUnit.MILLISECONDS));
-        RaftServerConfigKeys.setStorageDir(
-                properties, List.of(directory.resolve(self.getId().toString()).toFile()));
-        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
-        GrpcConfigKeys.Server.setPort(properties, port(self.getAddress()));
-        NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
-        NettyConfigKeys.DataStream.setPort(properties, port(self.getDataStreamAddress()));
         Parameters parameters = new Parameters();
-        FileReplicationPlugin plugin = FileReplicationPlugin.newBuilder()
-                .setServerId(self.getId())
-                .setProperties(properties)
-                .setParameters(parameters)
-                .setSecrets(ClusterSecrets.of(
-                        "test", "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8)))
-                .build();
-        opened.add(plugin);
+        FileReplicationPlugin plugin =
+                cluster.closeLater(member.pluginBuilder(properties, parameters).build());
         if (!isFixed) {
             GrpcConfigKeys.Server.setServicesCustomizer(parameters, GrpcServices.Customizer.getDefaultInstance());
         }
-        RaftServer server = RaftServer.newBuilder()
-                .setServerId(self.getId())
-                .setGroup(RaftGroup.valueOf(group, peers))
-                .setProperties(properties)
-                .setParameters(parameters)
-                .setStateMachineRegistry(plugin.registry(id -> new Words()))
-                .setOption(RaftStorage.StartupOption.RECOVER)
-                .build();
-        opened.add(server);
-        server.start();
-        return server;
+        return cluster.start(member.ratisBuilder(properties, parameters, plugin.registry(id -> new Words()))
+                .setGroup(RaftGroup.valueOf(group, peers)));
     }
 
     private static int port(String address) {
@@ -304,7 +258,7 @@ class InstalledSnapshotFixTest {
                         "127.0.0.1", port(to.getPeer().getAddress()))
                 .usePlaintext()
                 .build();
-        opened.add(channel::shutdownNow);
+        cluster.closeLater(channel::shutdownNow);
         return channel;
     }
 

@@ -3,31 +3,25 @@ package io.filereplication.plugin;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
-import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.CodeInjectionForTesting;
 import org.apache.ratis.util.LifeCycle;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 
 /** Both nodes restart during a change between one and two voters, so the next election needs the second one's vote. */
 @Timeout(300)
@@ -37,30 +31,26 @@ class InterruptedChangeTest {
     private static final String BEFORE_APPEND = "RaftServerImpl.appendEntries";
     private static final String BEFORE_REPLY = BEFORE_APPEND + ".logComplete";
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final RaftGroupId id = RaftGroupId.randomId();
-    private final List<FileReplicationNode> running = new ArrayList<>();
+    private final RaftGroupId id = cluster.id();
     private final AtomicBoolean isCutOff = new AtomicBoolean();
-    private EmbeddedMember first;
-    private EmbeddedMember second;
+    private final EmbeddedMember first = cluster.member("n1");
+    private final EmbeddedMember second = cluster.member("n2");
     private FileReplicationNode leader;
     private FileReplicationNode follower;
 
     @BeforeEach
     void startWithOneVoter() throws Exception {
-        first = EmbeddedMember.of("n1", directory);
-        second = EmbeddedMember.of("n2", directory);
-        leader = start(first, first.peer());
+        leader = start(first, first);
         follower = start(second);
-        put(leader, "early");
+        cluster.put(leader.group(), "early");
     }
 
     @AfterEach
     void stopAll() {
-        running.forEach(FileReplicationNode::close);
-        running.clear();
+        cluster.stopAll();
         CodeInjectionForTesting.remove(BEFORE_APPEND);
         CodeInjectionForTesting.remove(BEFORE_REPLY);
     }
@@ -86,9 +76,9 @@ class InterruptedChangeTest {
     @Test
     void aLeavingVoterThatHasOnlyTheJointConfigurationVotes() throws Exception {
         leader.group().changeMembers().add(second.peer(), TIMEOUT);
-        put(follower, "second");
+        cluster.put(follower.group(), "second");
         cutOffAfterJointConfiguration();
-        interrupt(() -> leader.group().changeMembers().remove(second.peer().getId(), TIMEOUT));
+        interrupt(() -> leader.group().changeMembers().remove(second.id(), TIMEOUT));
 
         assertWorksAfterRestart();
         RaftServer.Division division = leader.server().getDivision(id);
@@ -102,12 +92,12 @@ class InterruptedChangeTest {
     @Test
     void aLeaderHandsOverBeforeItsRemoval() throws Exception {
         leader.group().changeMembers().add(second.peer(), TIMEOUT);
-        put(follower, "second");
+        cluster.put(follower.group(), "second");
         cutOffBeforeJointConfiguration();
-        interrupt(() -> leader.group().changeMembers().remove(first.peer().getId(), TIMEOUT));
+        interrupt(() -> leader.group().changeMembers().remove(first.id(), TIMEOUT));
 
-        leader = start(first, first.peer());
-        put(start(second), "late");
+        leader = start(first, first);
+        cluster.put(start(second).group(), "late");
     }
 
     @Test
@@ -117,19 +107,19 @@ class InterruptedChangeTest {
         completeAdditionAlone();
         CodeInjectionForTesting.put(BEFORE_APPEND, (self, sender, arguments) -> passUntil(true));
         follower = start(second);
-        leader = start(first, first.peer());
+        leader = start(first, first);
         DivisionInfo info = follower.server().getDivision(id).getInfo();
         await().atMost(TIMEOUT).until(() -> info.getLifeCycleState() == LifeCycle.State.RUNNING);
 
         leader.close();
         await().atMost(TIMEOUT).until(info::isCandidate);
         CodeInjectionForTesting.remove(BEFORE_APPEND);
-        leader = start(first, first.peer());
+        leader = start(first, first);
 
-        put(follower, "late");
+        cluster.put(follower.group(), "late");
         // The node must be able to win an election again.
-        follower.group().changeMembers().remove(first.peer().getId(), TIMEOUT);
-        put(follower, "alone");
+        follower.group().changeMembers().remove(first.id(), TIMEOUT);
+        cluster.put(follower.group(), "alone");
     }
 
     private void cutOffBeforeJointConfiguration() {
@@ -164,7 +154,7 @@ class InterruptedChangeTest {
         Thread caller = new Thread(new FutureTask<>(change));
         caller.start();
         await().atMost(TIMEOUT).untilTrue(isCutOff);
-        for (FileReplicationNode node : running) {
+        for (FileReplicationNode node : List.of(leader, follower)) {
             awaitStoredConfiguration(node.server().getDivision(id));
         }
         caller.interrupt();
@@ -175,7 +165,7 @@ class InterruptedChangeTest {
 
     /** An only voter that is adding a second one still elects itself, and then appends the final configuration. */
     private void completeAdditionAlone() throws IOException {
-        RaftServer.Division division = start(first, first.peer()).server().getDivision(id);
+        RaftServer.Division division = start(first, first).server().getDivision(id);
         await().atMost(TIMEOUT)
                 .until(() -> division.getRaftConf().getPreviousPeers().isEmpty());
         awaitStoredConfiguration(division);
@@ -191,24 +181,14 @@ class InterruptedChangeTest {
 
     private void assertWorksAfterRestart() throws Exception {
         follower = start(second);
-        leader = start(first, first.peer());
+        leader = start(first, first);
 
-        put(leader, "late");
+        cluster.put(leader.group(), "late");
 
         assertThat(leader.files().awaitLocal(FilePath.of("early"), TIMEOUT)).succeedsWithin(TIMEOUT);
     }
 
-    private void put(FileReplicationNode node, String path) throws Exception {
-        await().atMost(TIMEOUT).until(node.group()::fullyCaughtUp);
-        node.files().put(FilePath.of(path), Files.writeString(directory.resolve("source"), path), Attributes.NONE);
-    }
-
-    /** Without {@code peers}, the node waits to be added. */
-    private FileReplicationNode start(EmbeddedMember member, RaftPeer... peers) throws IOException {
-        FileReplicationNode node =
-                member.nodeBuilder(RaftGroup.valueOf(id, peers)).build();
-        running.add(node);
-        node.start();
-        return node;
+    private FileReplicationNode start(EmbeddedMember member, EmbeddedMember... listed) throws IOException {
+        return cluster.start(member.nodeBuilder(cluster.group(listed)));
     }
 }

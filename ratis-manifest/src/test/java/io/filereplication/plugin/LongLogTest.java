@@ -6,7 +6,6 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
-import io.filereplication.wire.ClusterSecrets;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -18,18 +17,16 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.ClientId;
-import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.SnapshotManagementRequest;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.SizeInBytes;
-import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -43,16 +40,11 @@ class LongLogTest {
             .mapToObj(i -> FilePath.of(i + ("/" + "x".repeat(250)).repeat(12)))
             .toList();
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final RaftGroupId id = RaftGroupId.randomId();
-    private EmbeddedMember member;
-
-    @BeforeEach
-    void createMember() throws IOException {
-        member = EmbeddedMember.of("n1", directory);
-    }
+    private final RaftGroupId id = cluster.id();
+    private final EmbeddedMember member = cluster.member("n1");
 
     @Test
     void aFewLargeChangesCauseSnapshotsAndAPurge() throws Exception {
@@ -75,11 +67,8 @@ class LongLogTest {
                 throw new IllegalStateException("Ratis closes the application's group now");
             }
         };
-        try (FileReplicationServer server = member.builder(RaftGroup.valueOf(id, member.peer()))
-                .setProperties(properties)
-                .setStateMachine(application)
-                .build()) {
-            server.start();
+        try (FileReplicationServer server = cluster.start(
+                member.builder(cluster.group(member)).setProperties(properties).setStateMachine(application))) {
             server.files(id).awaitCurrent().get();
             RaftServer.Division division = server.server().getDivision(GroupBeside.idOf(id));
 
@@ -98,11 +87,9 @@ class LongLogTest {
     void settingsThatPreventTheTransferOfRatisPreventNoSnapshot(String key, String value) throws Exception {
         RaftProperties properties = member.properties();
         properties.set(key, value);
-        FileReplicationServer.Builder builder =
-                member.builder(RaftGroup.valueOf(id, member.peer())).setProperties(properties);
         RaftServer.Division division;
-        try (FileReplicationServer server = builder.build()) {
-            server.start();
+        try (FileReplicationServer server =
+                cluster.start(member.builder(cluster.group(member)).setProperties(properties))) {
             server.files(id).awaitCurrent().get();
             division = server.server().getDivision(GroupBeside.idOf(id));
             for (int i = 0; i < 24; i++) {
@@ -197,15 +184,8 @@ class LongLogTest {
     }
 
     private FileReplicationNode node(RaftProperties properties) throws Exception {
-        FileReplicationNode node = FileReplicationNode.newBuilder()
-                .setPeer(member.peer())
-                .setGroup(RaftGroup.valueOf(id, member.peer()))
-                .setProperties(properties)
-                .setSecrets(ClusterSecrets.of("test", new byte[32]))
-                .setStorageRoot(directory.resolve("files"))
-                .setRaftDirectory(directory.resolve("raft"))
-                .build();
-        node.start();
+        FileReplicationNode node =
+                cluster.start(member.nodeBuilder(cluster.group(member)).setProperties(properties));
         await().atMost(TIMEOUT).until(node.group()::fullyCaughtUp);
         return node;
     }
@@ -229,7 +209,7 @@ class LongLogTest {
     private long repliedIndex(FileReplicationNode node) throws IOException {
         return node.server()
                 .snapshotManagement(SnapshotManagementRequest.newCreate(
-                        ClientId.randomId(), member.peer().getId(), id, 0, TIMEOUT.toMillis()))
+                        ClientId.randomId(), member.id(), id, 0, TIMEOUT.toMillis()))
                 .getLogIndex();
     }
 

@@ -1,5 +1,7 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.EmbeddedMember.newPeer;
+import static io.filereplication.plugin.LocalCluster.addGroup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -10,20 +12,12 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.status.MemberLog;
 import io.filereplication.status.StatusMessages;
-import io.filereplication.testing.FreePorts;
-import io.filereplication.wire.ClusterSecrets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.concurrent.TimeUnit;
-import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.datastream.SupportedDataStreamType;
-import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
@@ -34,15 +28,10 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.server.storage.RaftStorage;
-import org.apache.ratis.util.NetUtils;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 
 /** The plugin in a server that an application builds and sets up itself, with its mistakes. */
 @Timeout(value = 2, unit = TimeUnit.MINUTES)
@@ -50,47 +39,15 @@ import org.junit.jupiter.api.io.TempDir;
 class OwnServerTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final List<AutoCloseable> opened = new ArrayList<>();
-    private final RaftPeer self = peer("n1");
-    private final RaftGroup group = RaftGroup.valueOf(RaftGroupId.randomId(), self);
-    private RaftProperties properties;
+    private final Path directory = cluster.directory();
+    private final EmbeddedMember member = cluster.member("n1");
+    private final RaftPeer self = member.peer();
+    private final RaftGroup group = cluster.group(member);
+    private final RaftProperties properties = member.prepareForPlugin(member.plainProperties());
     private FileReplicationPlugin plugin;
-
-    private static RaftPeer peer(String id) {
-        return RaftPeer.newBuilder()
-                .setId(id)
-                .setAddress("127.0.0.1:" + FreePorts.next())
-                .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
-                .build();
-    }
-
-    @BeforeEach
-    void setProperties() {
-        properties = new RaftProperties();
-        RaftServerConfigKeys.setStorageDir(
-                properties, List.of(directory.resolve("raft").toFile()));
-        RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
-        RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);
-        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
-        NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
-        GrpcConfigKeys.Server.setPort(properties, port(self.getAddress()));
-        NettyConfigKeys.DataStream.setPort(properties, port(self.getDataStreamAddress()));
-    }
-
-    private static int port(String address) {
-        return NetUtils.createSocketAddr(address).getPort();
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        for (AutoCloseable each : opened) {
-            each.close();
-        }
-        opened.clear();
-    }
 
     /** Starts a server with {@code first}, and the plugin with the given groups. */
     private RaftServer start(RaftGroup first, RaftGroup... replicated) throws Exception {
@@ -101,27 +58,13 @@ class OwnServerTest {
 
     private RaftServer startServer(RaftGroup first, RaftGroup... replicated) throws Exception {
         Parameters parameters = new Parameters();
-        FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder()
-                .setServerId(self.getId())
-                .setProperties(properties)
-                .setParameters(parameters)
-                .setSecrets(ClusterSecrets.of("test", new byte[32]));
+        FileReplicationPlugin.Builder builder = member.pluginBuilder(properties, parameters);
         for (RaftGroup each : replicated) {
             builder.addGroup(settings(each));
         }
-        plugin = builder.build();
-        opened.add(plugin);
-        RaftServer server = RaftServer.newBuilder()
-                .setServerId(self.getId())
-                .setGroup(first)
-                .setProperties(properties)
-                .setParameters(parameters)
-                .setStateMachineRegistry(plugin.registry())
-                .setOption(RaftStorage.StartupOption.RECOVER)
-                .build();
-        opened.add(server);
-        server.start();
-        return server;
+        plugin = cluster.closeLater(builder.build());
+        return cluster.start(
+                member.ratisBuilder(properties, parameters, plugin.registry()).setGroup(first));
     }
 
     private GroupSettings settings(RaftGroup each) {
@@ -131,7 +74,7 @@ class OwnServerTest {
     }
 
     private void put(RaftGroup to, String path) throws Exception {
-        Path source = Files.writeString(directory.resolve("source"), path);
+        Path source = cluster.source(path);
         plugin.group(to.getGroupId()).files().put(FilePath.of(path), source, Attributes.NONE);
     }
 
@@ -139,18 +82,17 @@ class OwnServerTest {
     void aGroupThatWasRemovedAndLeftOnTheDiskKeepsNoOtherFromStarting() throws Exception {
         RaftGroup removed = RaftGroup.valueOf(RaftGroupId.randomId(), self);
         RaftServer before = start(group, group, removed);
-        before.groupManagement(GroupManagementRequest.newAdd(
-                ClientId.randomId(), self.getId(), CallId.getAndIncrement(), removed, false));
+        addGroup(before, removed, false);
         put(removed, "kept");
         before.groupManagement(GroupManagementRequest.newRemove(
                 ClientId.randomId(), self.getId(), CallId.getAndIncrement(), removed.getGroupId(), false, false));
-        close();
+        cluster.stopAll();
 
         RaftServer server = start(group, group);
         put(group, "another");
         await().atMost(TIMEOUT)
                 .untilAsserted(() -> assertThat(server.getGroupIds()).containsExactly(group.getGroupId()));
-        close();
+        cluster.stopAll();
 
         start(group, group, removed);
         assertThat(plugin.group(removed.getGroupId()).files().awaitLocal(FilePath.of("kept"), TIMEOUT))
@@ -166,8 +108,7 @@ class OwnServerTest {
         var never = replicated.files().awaitLocal(FilePath.of("never"), Duration.ofDays(1));
         assertThat(replicated.parts().raft.standstill()).isEmpty();
 
-        server.groupManagement(GroupManagementRequest.newAdd(
-                ClientId.randomId(), self.getId(), CallId.getAndIncrement(), added, false));
+        addGroup(server, added, false);
         put(added, "file");
         assertThat(arrival).succeedsWithin(TIMEOUT);
 
@@ -181,7 +122,7 @@ class OwnServerTest {
     void aMemberKnowsItsLogBeforeThePluginIsStarted() throws Exception {
         start(group, group);
         put(group, "file");
-        close();
+        cluster.stopAll();
         startServer(group, group);
 
         try (RaftClient client = RaftClient.newBuilder()
@@ -200,21 +141,20 @@ class OwnServerTest {
     @Test
     void rejectsAServerWhoseDataStreamPortIsNotSet() {
         properties.unset(NettyConfigKeys.DataStream.PORT_KEY);
-        RaftGroup ofTwo = RaftGroup.valueOf(group.getGroupId(), self, peer("n2"));
+        RaftGroup ofTwo = RaftGroup.valueOf(group.getGroupId(), self, newPeer("n2"));
 
         assertThatIllegalArgumentException()
                 .isThrownBy(() -> start(ofTwo, ofTwo))
                 .withMessageContaining(self.getDataStreamAddress())
-                .withMessageContaining(
-                        "set " + NettyConfigKeys.DataStream.PORT_KEY + " to " + port(self.getDataStreamAddress()));
+                .withMessageContaining("set " + NettyConfigKeys.DataStream.PORT_KEY + " to " + member.dataPort());
     }
 
     /** An earlier build bootstrapped such a group, and its members still get files from others. */
     @Test
     void startsAnOlderGroupAlthoughTheDataStreamPortIsNotSet() throws Exception {
-        RaftGroup ofTwo = RaftGroup.valueOf(group.getGroupId(), self, peer("n2"));
+        RaftGroup ofTwo = RaftGroup.valueOf(group.getGroupId(), self, newPeer("n2"));
         start(ofTwo, ofTwo);
-        close();
+        cluster.stopAll();
         properties.unset(NettyConfigKeys.DataStream.PORT_KEY);
 
         assertThat(start(ofTwo, ofTwo).getGroupIds()).containsExactly(group.getGroupId());
@@ -233,10 +173,10 @@ class OwnServerTest {
     @Test
     void rejectsTheSamePortForRaftAndForFiles() {
         properties.unset(NettyConfigKeys.DataStream.HOST_KEY); // means every network interface
-        NettyConfigKeys.DataStream.setPort(properties, port(self.getAddress()));
+        NettyConfigKeys.DataStream.setPort(properties, member.raftPort());
         assertThatIllegalArgumentException()
                 .isThrownBy(() -> start(group, group))
-                .withMessageContaining("0.0.0.0:" + port(self.getAddress()))
+                .withMessageContaining("0.0.0.0:" + member.raftPort())
                 .withMessageContaining("are the same port");
     }
 

@@ -1,9 +1,11 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.EmbeddedMember.peersOf;
+import static io.filereplication.plugin.LocalCluster.addGroup;
+import static io.filereplication.plugin.LocalCluster.deleteGroup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.disk.Trees;
@@ -13,28 +15,20 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.FutureTask;
-import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
-import org.apache.ratis.protocol.ClientId;
-import org.apache.ratis.protocol.GroupManagementRequest;
-import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.protocol.RaftPeer;
-import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.CodeInjectionForTesting;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -48,26 +42,16 @@ class ReturningFounderTest {
 
     private static final String APPEND_ENTRIES = "RaftServerImpl.appendEntries";
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final RaftGroupId id = RaftGroupId.randomId();
-    private final List<AutoCloseable> started = new ArrayList<>();
-    private EmbeddedMember first;
-    private EmbeddedMember second;
-
-    @BeforeEach
-    void createMembers() throws IOException {
-        first = EmbeddedMember.of("n1", directory);
-        second = EmbeddedMember.of("n2", directory);
-    }
+    private final RaftGroupId id = cluster.id();
+    private final EmbeddedMember first = cluster.member("n1");
+    private final EmbeddedMember second = cluster.member("n2");
 
     @AfterEach
-    void close() throws Exception {
+    void stopDroppingEntries() {
         CodeInjectionForTesting.remove(APPEND_ENTRIES);
-        for (AutoCloseable each : started) {
-            each.close();
-        }
     }
 
     @ParameterizedTest
@@ -76,19 +60,19 @@ class ReturningFounderTest {
         RaftGroupId files = GroupBeside.idOf(id);
         FileReplicationServer founder = startServer(first);
         FileReplicationServer successor = startServer(second);
-        add(founder, first.peer());
-        put(founder.group(id), "early");
+        add(founder, first);
+        cluster.put(founder.group(id), "early");
         add(successor);
-        setVoters(List.of(founder, successor), first, second);
-        setVoters(List.of(founder, successor), second);
-        remove(founder);
+        cluster.setVoters(List.of(founder, successor), peersOf(first, second));
+        cluster.setVoters(List.of(founder, successor), peersOf(second));
+        deleteGroup(founder.asRaftServer(), id);
         founder.deleteFiles(id, TIMEOUT);
-        put(successor.group(id), "late");
+        cluster.put(successor.group(id), "late");
 
         long lastIndex = firstJointIndex(successor.server(), files) - (hasJointConfiguration ? 0 : 1);
         dropEntriesAfter(files, lastIndex);
         add(founder);
-        setVoters(List.of(successor), first, second);
+        cluster.setVoters(List.of(successor), peersOf(first, second));
         awaitEntry(founder.server(), files, lastIndex);
         founder.close();
         successor.close();
@@ -98,10 +82,10 @@ class ReturningFounderTest {
 
         CodeInjectionForTesting.remove(APPEND_ENTRIES);
         successor = startServer(second);
-        setVoters(List.of(founder, successor), first);
-        remove(successor);
+        cluster.setVoters(List.of(founder, successor), peersOf(first));
+        deleteGroup(successor.asRaftServer(), id);
         successor.deleteFiles(id, TIMEOUT);
-        put(founder.group(id), "last");
+        cluster.put(founder.group(id), "last");
         awaitFile(founder.files(id), "late");
     }
 
@@ -110,52 +94,52 @@ class ReturningFounderTest {
         RaftGroupId files = GroupBeside.idOf(id);
         FileReplicationServer leader = startServer(second);
         FileReplicationServer returning = startServer(first);
-        add(leader, second.peer());
-        put(leader.group(id), "early");
+        add(leader, second);
+        cluster.put(leader.group(id), "early");
         long lastIndex = leader.server().getDivision(files).getRaftLog().getLastCommittedIndex();
-        put(leader.group(id), "missed");
+        cluster.put(leader.group(id), "missed");
         add(returning);
-        setVoters(List.of(leader), first, second);
-        put(returning.group(id), "own");
-        setVoters(List.of(leader, returning), second);
-        remove(returning);
+        cluster.setVoters(List.of(leader), peersOf(first, second));
+        cluster.put(returning.group(id), "own");
+        cluster.setVoters(List.of(leader, returning), peersOf(second));
+        deleteGroup(returning.asRaftServer(), id);
         returning.deleteFiles(id, TIMEOUT);
 
         dropEntriesAfter(files, lastIndex);
         add(returning);
-        setVoters(List.of(leader), first, second);
+        cluster.setVoters(List.of(leader), peersOf(first, second));
         awaitEntry(returning.server(), files, lastIndex);
         returning.close();
         returning = startServer(first);
 
         assertStandingUnderLeader(returning, Standing.Kind.VOTING);
         CodeInjectionForTesting.remove(APPEND_ENTRIES);
-        put(returning.group(id), "last");
+        cluster.put(returning.group(id), "last");
         awaitFile(returning.files(id), "own");
     }
 
     @Test
     void aWipedVoterThatRestartsBeforeItHasReplayedItsEarlierWritesAbstainsUntilItHasCaughtUp() throws Exception {
         RaftGroupId files = GroupBeside.idOf(id);
-        EmbeddedMember third = EmbeddedMember.of("n3", directory);
+        EmbeddedMember third = cluster.member("n3");
         List<FileReplicationServer> others = List.of(startServer(second), startServer(third));
         for (FileReplicationServer each : others) {
-            add(each, second.peer(), third.peer());
+            add(each, second, third);
         }
-        put(others.get(0).group(id), "early");
+        cluster.put(others.get(0).group(id), "early");
         RaftServer.Division division = others.get(0).server().getDivision(files);
         long lastIndex = division.getRaftLog().getLastCommittedIndex();
-        put(others.get(1).group(id), "missed");
+        cluster.put(others.get(1).group(id), "missed");
         FileReplicationServer wiped = startServer(first);
         add(wiped);
-        setVoters(others, first, second, third);
-        put(wiped.group(id), "own");
+        cluster.setVoters(others, peersOf(first, second, third));
+        cluster.put(wiped.group(id), "own");
         await().atMost(TIMEOUT)
                 .until(() -> division.getRaftConf().getCurrentPeers().size() == 3);
         wiped.close();
         Trees.delete(first.raft().resolve(files.getUuid().toString()));
         Trees.delete(first.data().resolve("groups"));
-        put(others.get(0).group(id), "late");
+        cluster.put(others.get(0).group(id), "late");
 
         dropEntriesAfter(files, lastIndex);
         wiped = startServer(first);
@@ -165,55 +149,54 @@ class ReturningFounderTest {
 
         assertStandingUnderLeader(wiped, Standing.Kind.RECOVERING);
         CodeInjectionForTesting.remove(APPEND_ENTRIES);
-        put(wiped.group(id), "last");
+        cluster.put(wiped.group(id), "last");
         awaitFile(wiped.files(id), "own");
     }
 
     /** A replay may or may not be slow enough for the node to learn of those writes, so they must not stop it. */
     @Test
     void aRemovedNodeThatHasNotReplayedItsEarlierWritesCanStillBeAdded() throws Exception {
-        FileReplicationNode leader = startNode(second, second.peer());
-        put(leader.group(), "early");
+        FileReplicationNode leader = startNode(second, second);
+        cluster.put(leader.group(), "early");
         long lastIndex = leader.server().getDivision(id).getRaftLog().getLastCommittedIndex();
-        put(leader.group(), "missed");
+        cluster.put(leader.group(), "missed");
         FileReplicationNode returning = startNode(first);
         leader.group().changeMembers().add(first.peer(), TIMEOUT);
-        put(returning.group(), "own");
-        leader.group().changeMembers().remove(first.peer().getId(), TIMEOUT);
+        cluster.put(returning.group(), "own");
+        leader.group().changeMembers().remove(first.id(), TIMEOUT);
         returning.close();
-        Trees.delete(first.raft());
-        Trees.delete(first.data().resolve("files"));
+        first.loseDisk();
 
         replayUpTo(lastIndex, leader);
-        leader = startNode(second, second.peer());
+        leader = startNode(second, second);
         returning = startNode(first);
 
         CodeInjectionForTesting.remove(APPEND_ENTRIES);
         leader.group().changeMembers().add(first.peer(), TIMEOUT);
-        put(returning.group(), "last");
+        cluster.put(returning.group(), "last");
         awaitFile(returning.files(), "own");
     }
 
     @Test
     void aWipedVoterThatLosesItsLeaderDuringTheReplayDoesNotElectItself() throws Exception {
         RaftGroupId files = GroupBeside.idOf(id);
-        EmbeddedMember third = EmbeddedMember.of("n3", directory);
+        EmbeddedMember third = cluster.member("n3");
         List<FileReplicationServer> servers = List.of(startServer(first), startServer(second), startServer(third));
-        add(servers.get(0), first.peer());
-        put(servers.get(0).group(id), "early");
+        add(servers.get(0), first);
+        cluster.put(servers.get(0).group(id), "early");
         add(servers.get(1));
-        setVoters(servers, first, second);
-        put(servers.get(1).group(id), "second");
+        cluster.setVoters(servers, peersOf(first, second));
+        cluster.put(servers.get(1).group(id), "second");
         add(servers.get(2));
-        setVoters(servers, first, second, third);
-        put(servers.get(2).group(id), "third");
+        cluster.setVoters(servers, peersOf(first, second, third));
+        cluster.put(servers.get(2).group(id), "third");
         var members = servers.get(2).server().getDivision(files);
         await().atMost(TIMEOUT)
                 .until(() -> members.getRaftConf().getCurrentPeers().size() == 3
                         && members.getRaftConf().getPreviousPeers().isEmpty());
         servers.get(0).close();
         Trees.delete(first.raft().resolve(files.getUuid().toString()));
-        put(servers.get(1).group(id), "late");
+        cluster.put(servers.get(1).group(id), "late");
 
         long lastIndex = firstJointIndex(servers.get(1).server(), files) - 1;
         dropEntriesAfter(files, lastIndex);
@@ -226,16 +209,15 @@ class ReturningFounderTest {
 
     @Test
     void aNodeThatRestartsDuringTheReplayDoesNotElectItself() throws Exception {
-        FileReplicationNode founder = startNode(first, first.peer());
-        put(founder.group(), "early");
+        FileReplicationNode founder = startNode(first, first);
+        cluster.put(founder.group(), "early");
         FileReplicationNode successor = startNode(second);
         founder.group().changeMembers().add(second.peer(), TIMEOUT);
-        put(successor.group(), "second");
-        successor.group().changeMembers().remove(first.peer().getId(), TIMEOUT);
+        cluster.put(successor.group(), "second");
+        successor.group().changeMembers().remove(first.id(), TIMEOUT);
         founder.close();
-        Trees.delete(first.raft());
-        Trees.delete(first.data().resolve("files"));
-        put(successor.group(), "late");
+        first.loseDisk();
+        cluster.put(successor.group(), "late");
 
         long lastIndex = firstJointIndex(successor.server(), id) - 1;
         replayUpTo(lastIndex, successor);
@@ -255,7 +237,7 @@ class ReturningFounderTest {
 
         CodeInjectionForTesting.remove(APPEND_ENTRIES);
         successor = startNode(second);
-        put(successor.group(), "last");
+        cluster.put(successor.group(), "last");
         successor.group().changeMembers().add(first.peer(), TIMEOUT);
         awaitFile(founder.files(), "late");
     }
@@ -264,26 +246,25 @@ class ReturningFounderTest {
     @ParameterizedTest
     @ValueSource(ints = {-1, 1})
     void aReplayingNodeFormsNoQuorumWithAVoterThatHasMissedItsRemoval(int lead) throws Exception {
-        EmbeddedMember third = EmbeddedMember.of("n3", directory);
-        FileReplicationNode leader = startNode(second, second.peer());
-        put(leader.group(), "first");
+        EmbeddedMember third = cluster.member("n3");
+        FileReplicationNode leader = startNode(second, second);
+        cluster.put(leader.group(), "first");
         FileReplicationNode returning = startNode(first);
         FileReplicationNode outdated = startNode(third);
         MemberChange change = leader.group().changeMembers();
         change.add(first.peer(), TIMEOUT);
         change.add(third.peer(), TIMEOUT);
-        put(outdated.group(), "early");
-        put(outdated.group(), "seen");
+        cluster.put(outdated.group(), "early");
+        cluster.put(outdated.group(), "seen");
         var outdatedLog = outdated.server().getDivision(id).getRaftLog();
         outdated.close();
         long lastIndex = outdatedLog.getFlushIndex() + lead;
-        put(leader.group(), "missed");
-        put(leader.group(), "late");
-        change.remove(third.peer().getId(), TIMEOUT);
-        change.remove(first.peer().getId(), TIMEOUT);
+        cluster.put(leader.group(), "missed");
+        cluster.put(leader.group(), "late");
+        change.remove(third.id(), TIMEOUT);
+        change.remove(first.id(), TIMEOUT);
         returning.close();
-        Trees.delete(first.raft());
-        Trees.delete(first.data().resolve("files"));
+        first.loseDisk();
         replayUpTo(lastIndex, leader);
         CodeInjectionForTesting.remove(APPEND_ENTRIES);
 
@@ -293,8 +274,8 @@ class ReturningFounderTest {
         assertNoElection(returning.server(), id, lastIndex);
         assertThat(outdated.server().getDivision(id).getInfo().isLeader()).isFalse();
 
-        leader = startNode(second, second.peer());
-        put(leader.group(), "last");
+        leader = startNode(second, second);
+        cluster.put(leader.group(), "last");
         leader.group().changeMembers().add(first.peer(), TIMEOUT);
         awaitFile(returning.files(), "late");
     }
@@ -302,25 +283,25 @@ class ReturningFounderTest {
     @Test
     void anOnlyVoterThatHasSteppedDownForAHigherTermElectsItselfAfterARestart() throws Exception {
         Path current = first.raft().resolve(id.getUuid() + "/current");
-        try (FileReplicationNode founder = startNode(first, first.peer())) {
-            put(founder.group(), "early");
+        try (FileReplicationNode founder = startNode(first, first)) {
+            cluster.put(founder.group(), "early");
             await().atMost(TIMEOUT).until(() -> Files.notExists(current.resolve("replaying")));
         }
         Files.writeString(current.resolve("raft-meta"), "term=9\nvotedFor=\n");
 
-        put(startNode(first, first.peer()).group(), "late");
+        cluster.put(startNode(first, first).group(), "late");
     }
 
     @Test
     void anOnlyVoterThatWasKilledInItsFirstElectionsElectsItself() throws Exception {
         Path current = first.raft().resolve(id.getUuid() + "/current");
-        try (FileReplicationNode founder = startNode(first, first.peer())) {
-            put(founder.group(), "early");
+        try (FileReplicationNode founder = startNode(first, first)) {
+            cluster.put(founder.group(), "early");
         }
         Files.writeString(current.resolve("replaying"), "");
         Files.writeString(current.resolve("raft-meta"), "term=9\nvotedFor=n1\n");
 
-        put(startNode(first, first.peer()).group(), "late");
+        cluster.put(startNode(first, first).group(), "late");
     }
 
     /** Begins to add the first node, and closes both nodes once it has that entry. */
@@ -366,7 +347,7 @@ class ReturningFounderTest {
     private void dropEntriesAfter(RaftGroupId group, long lastIndex) {
         CodeInjectionForTesting.put(APPEND_ENTRIES, (self, leader, arguments) -> {
             var request = (AppendEntriesRequestProto) arguments[1];
-            if (first.peer().getId().equals(self)
+            if (first.id().equals(self)
                     && request.getServerRequest().getRaftGroupId().getId().equals(group.toByteString())
                     && request.getPreviousLog().getIndex() == lastIndex
                     && request.getEntriesCount() > 0) {
@@ -392,63 +373,22 @@ class ReturningFounderTest {
                 .until(() -> server.getDivision(group).getRaftLog().getFlushIndex() >= index);
     }
 
-    private void put(ReplicatedGroup group, String path) throws Exception {
-        await().atMost(TIMEOUT).until(group::fullyCaughtUp);
-        group.files().put(FilePath.of(path), Files.writeString(directory.resolve("source"), path), Attributes.NONE);
-    }
-
     private static void awaitFile(FileReplication files, String path) {
         await().atMost(TIMEOUT).until(() -> files.get(FilePath.of(path)) != null);
         assertThat(files.awaitLocal(FilePath.of(path), TIMEOUT)).succeedsWithin(TIMEOUT);
     }
 
-    private void add(FileReplicationServer server, RaftPeer... voters) throws IOException {
-        RaftServer raft = server.asRaftServer();
-        var request = GroupManagementRequest.newAdd(
-                ClientId.randomId(), raft.getId(), 1, RaftGroup.valueOf(id, voters), true);
-        assertThat(raft.groupManagement(request).isSuccess()).isTrue();
-    }
-
-    private void remove(FileReplicationServer server) throws IOException {
-        RaftServer raft = server.asRaftServer();
-        var request = GroupManagementRequest.newRemove(ClientId.randomId(), raft.getId(), 1, id, true, false);
-        assertThat(raft.groupManagement(request).isSuccess()).isTrue();
-    }
-
-    private void setVoters(List<FileReplicationServer> possibleLeaders, EmbeddedMember... voters) {
-        List<RaftPeer> peers = Stream.of(voters).map(EmbeddedMember::peer).toList();
-        await().atMost(TIMEOUT)
-                .until(() -> possibleLeaders.stream().anyMatch(server -> setsVoters(server.asRaftServer(), peers)));
-    }
-
-    private boolean setsVoters(RaftServer raft, List<RaftPeer> voters) {
-        try {
-            return raft.getDivision(id).getInfo().isAlive()
-                    && raft.setConfiguration(
-                                    new SetConfigurationRequest(ClientId.randomId(), raft.getId(), id, 1, voters))
-                            .isSuccess();
-        } catch (IOException notReady) {
-            return false;
-        }
+    private void add(FileReplicationServer server, EmbeddedMember... voters) throws IOException {
+        addGroup(server.asRaftServer(), cluster.group(voters), true);
     }
 
     private FileReplicationServer startServer(EmbeddedMember member) throws IOException {
-        FileReplicationServer server = member.builder()
-                .setProperties(withSingleEntries(member.properties()))
-                .build();
-        started.add(server);
-        server.start();
-        return server;
+        return cluster.start(member.builder().setProperties(withSingleEntries(member.properties())));
     }
 
-    /** Without {@code peers}, the node waits to be added. */
-    private FileReplicationNode startNode(EmbeddedMember member, RaftPeer... peers) throws IOException {
-        FileReplicationNode node = member.nodeBuilder(RaftGroup.valueOf(id, peers))
-                .setProperties(withSingleEntries(new RaftProperties()))
-                .build();
-        started.add(node);
-        node.start();
-        return node;
+    private FileReplicationNode startNode(EmbeddedMember member, EmbeddedMember... listed) throws IOException {
+        return cluster.start(
+                member.nodeBuilder(cluster.group(listed)).setProperties(withSingleEntries(new RaftProperties())));
     }
 
     private static RaftProperties withSingleEntries(RaftProperties properties) {

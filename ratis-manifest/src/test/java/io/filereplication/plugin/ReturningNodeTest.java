@@ -9,19 +9,13 @@ import io.filereplication.FilePath;
 import io.filereplication.FollowedViews;
 import io.filereplication.Problem;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Optional;
-import org.apache.ratis.protocol.RaftGroup;
-import org.apache.ratis.protocol.RaftGroupId;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 /** The calls of a node that was removed, and starts again with its old log. */
 @Tag("long")
@@ -29,32 +23,24 @@ class ReturningNodeTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
     private static final FilePath MISSED = FilePath.of("missed");
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final RaftGroupId id = RaftGroupId.randomId();
-    private final List<FileReplicationNode> started = new ArrayList<>();
-    private EmbeddedMember first;
-    private EmbeddedMember second;
+    private final Path directory = cluster.directory();
+    private final EmbeddedMember first = cluster.member("n1");
+    private final EmbeddedMember second = cluster.member("n2");
     private FileReplicationNode staying;
 
     @BeforeEach
     void removeTheSecondNode() throws Exception {
-        first = EmbeddedMember.of("n1", directory);
-        second = EmbeddedMember.of("n2", directory);
         staying = start(first, false);
         try (FileReplicationNode leaving = start(second, false)) {
             await().atMost(TIMEOUT)
                     .until(() ->
                             staying.group().fullyCaughtUp() && leaving.group().fullyCaughtUp());
-            staying.group().changeMembers().remove(second.peer().getId(), TIMEOUT);
+            staying.group().changeMembers().remove(second.id(), TIMEOUT);
         }
-        staying.files().put(MISSED, Files.writeString(directory.resolve("source"), "content"), Attributes.NONE);
-    }
-
-    @AfterEach
-    void close() {
-        started.forEach(FileReplicationNode::close);
+        staying.files().put(MISSED, cluster.source("content"), Attributes.NONE);
     }
 
     @Test
@@ -89,11 +75,6 @@ class ReturningNodeTest {
     }
 
     private FileReplicationNode start(EmbeddedMember member, boolean joins) throws IOException {
-        FileReplicationNode node = member.nodeBuilder(RaftGroup.valueOf(id, first.peer(), second.peer()))
-                .setJoining(joins)
-                .build();
-        started.add(node);
-        node.start();
-        return node;
+        return cluster.start(member.nodeBuilder(cluster.group(first, second)).setJoining(joins));
     }
 }

@@ -1,5 +1,7 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.EmbeddedMember.newPeer;
+import static io.filereplication.plugin.LocalCluster.addGroup;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
@@ -9,7 +11,6 @@ import io.filereplication.Checkpoints;
 import io.filereplication.SnapshotId;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.testing.FreePorts;
-import io.filereplication.wire.ClusterSecrets;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.PrintStream;
@@ -17,7 +18,6 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -26,20 +26,16 @@ import javax.net.ssl.KeyManager;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.GrpcFactory;
 import org.apache.ratis.grpc.GrpcTlsConfig;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
-import org.apache.ratis.protocol.ClientId;
-import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
-import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.rpc.RpcFactory;
 import org.apache.ratis.rpc.RpcType;
 import org.apache.ratis.rpc.SupportedRpcType;
@@ -55,15 +51,14 @@ import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
-import org.apache.ratis.util.NetUtils;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -75,64 +70,34 @@ import org.junit.jupiter.params.provider.ValueSource;
 class SetupCheckTest {
     private static final RaftGroupId GROUP = RaftGroupId.randomId();
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster();
 
-    private final List<AutoCloseable> opened = new ArrayList<>();
+    private final Path directory = cluster.directory();
+    private final EmbeddedMember member = cluster.member("n1");
     private final ByteArrayOutputStream log = new ByteArrayOutputStream();
     private final PrintStream standardError = System.err;
-    private final RaftProperties properties = new RaftProperties();
-    private RaftPeer self = peer("n1");
-    private RaftPeer other = peer("n2");
+    private final RaftProperties properties = member.prepareForPlugin(member.plainProperties());
+    private RaftPeer self = member.peer();
+    private RaftPeer other = newPeer("n2");
     private Consumer<FileReplicationPlugin.Builder> pluginChange = builder -> {};
     private Runnable afterBuild = () -> {};
     private boolean shipsSnapshots = true;
     private Parameters parameters;
     private FileReplicationPlugin plugin;
 
-    private static RaftPeer peer(String id) {
-        return RaftPeer.newBuilder()
-                .setId(id)
-                .setAddress("127.0.0.1:" + FreePorts.next())
-                .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
-                .build();
-    }
-
     private static RaftPeer at(RaftPeer peer, String dataStreamAddress) {
         return RaftPeer.newBuilder(peer).setDataStreamAddress(dataStreamAddress).build();
-    }
-
-    private static int port(String address) {
-        return NetUtils.createSocketAddr(address).getPort();
     }
 
     @BeforeEach
     void setUp() {
         System.setErr(new PrintStream(log, true, UTF_8));
-        RaftServerConfigKeys.setStorageDir(
-                properties, List.of(directory.resolve("raft").toFile()));
-        RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
-        RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);
-        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
-        NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
-        GrpcConfigKeys.Server.setPort(properties, port(self.getAddress()));
-        NettyConfigKeys.DataStream.setPort(properties, port(self.getDataStreamAddress()));
     }
 
     @AfterEach
-    void tearDown() throws Exception {
-        try {
-            stop();
-        } finally {
-            System.setErr(standardError);
-        }
-    }
-
-    private void stop() throws Exception {
-        for (AutoCloseable each : opened) {
-            each.close();
-        }
-        opened.clear();
+    void tearDown() {
+        System.setErr(standardError);
     }
 
     /** The warnings and errors of the check. */
@@ -147,28 +112,17 @@ class SetupCheckTest {
 
     private RaftServer start(Consumer<RaftServer.Builder> change) throws Exception {
         parameters = new Parameters();
-        FileReplicationPlugin.Builder ofPlugin = FileReplicationPlugin.newBuilder()
-                .setServerId(self.getId())
-                .setProperties(properties)
-                .setParameters(parameters)
-                .setSecrets(ClusterSecrets.of("test", new byte[32]));
+        FileReplicationPlugin.Builder ofPlugin = member.pluginBuilder(properties, parameters);
         if (shipsSnapshots) {
             ofPlugin.shipSnapshots();
         }
         pluginChange.accept(ofPlugin);
-        plugin = ofPlugin.build();
-        opened.add(plugin);
-        RaftServer.Builder builder = RaftServer.newBuilder()
-                .setServerId(self.getId())
-                .setGroup(RaftGroup.valueOf(GROUP, self, other))
-                .setProperties(properties)
-                .setParameters(parameters)
-                .setStateMachineRegistry(id -> plugin.wrap(id, new BaseStateMachine()))
-                .setOption(RaftStorage.StartupOption.RECOVER);
+        plugin = cluster.closeLater(ofPlugin.build());
+        RaftServer.Builder builder = member.ratisBuilder(
+                        properties, parameters, id -> plugin.wrap(id, new BaseStateMachine()))
+                .setGroup(RaftGroup.valueOf(GROUP, self, other));
         change.accept(builder);
-        RaftServer server = builder.build();
-        opened.add(server);
-        server.start();
+        RaftServer server = cluster.start(builder);
         afterBuild.run();
         plugin.start(server);
         return server;
@@ -179,14 +133,9 @@ class SetupCheckTest {
     }
 
     private void runWithoutThePlugin() throws IOException {
-        try (RaftServer stock = RaftServer.newBuilder()
-                .setServerId(self.getId())
-                .setGroup(RaftGroup.valueOf(GROUP, self, other))
-                .setProperties(properties)
-                .setStateMachine(new BaseStateMachine())
-                .build()) {
-            stock.start();
-        }
+        cluster.start(member.ratisBuilder(properties, new Parameters(), id -> new BaseStateMachine())
+                .setGroup(RaftGroup.valueOf(GROUP, self, other)));
+        cluster.stop(member);
     }
 
     private void assertRejected(Consumer<RaftServer.Builder> mistake, String... words) {
@@ -251,9 +200,7 @@ class SetupCheckTest {
     @Test
     void rejectsAPortOtherThanThePublishedOne() {
         NettyConfigKeys.DataStream.setPort(properties, FreePorts.next());
-        assertRejected(
-                server -> {},
-                "set " + NettyConfigKeys.DataStream.PORT_KEY + " to " + port(self.getDataStreamAddress()));
+        assertRejected(server -> {}, "set " + NettyConfigKeys.DataStream.PORT_KEY + " to " + member.dataPort());
     }
 
     @Test
@@ -294,7 +241,7 @@ class SetupCheckTest {
         addFilesBeside();
         RaftConfigKeys.Rpc.setType(properties, SupportedRpcType.NETTY);
         NettyConfigKeys.Server.setHost(properties, "127.0.0.1");
-        NettyConfigKeys.Server.setPort(properties, port(self.getAddress()));
+        NettyConfigKeys.Server.setPort(properties, member.raftPort());
         runWithoutThePlugin();
 
         for (int attempt = 0; attempt < 2; attempt++) {
@@ -303,7 +250,7 @@ class SetupCheckTest {
 
         RaftConfigKeys.Rpc.setType(properties, SupportedRpcType.GRPC);
         start(this::withRegistry);
-        stop();
+        cluster.stopAll();
         RaftConfigKeys.Rpc.setType(properties, SupportedRpcType.NETTY);
         start(this::withRegistry);
     }
@@ -365,7 +312,7 @@ class SetupCheckTest {
     void aGroupThatHasRunStartsAgainAndLogsItsMistakes() throws Exception {
         start();
         assertThat(logged()).isEmpty();
-        stop();
+        cluster.stopAll();
 
         NettyConfigKeys.DataStream.setPort(properties, FreePorts.next());
         start(server -> server.setParameters(new Parameters()));
@@ -380,13 +327,13 @@ class SetupCheckTest {
         withoutStream.unset(RaftConfigKeys.DataStream.TYPE_KEY);
 
         assertRejected(server -> server.setProperties(withoutStream), "no data stream");
-        stop();
+        cluster.stopAll();
         assertRejected(withoutParameters, "setParameters(parameters)");
-        stop();
+        cluster.stopAll();
         assertRejected(withoutParameters, "setParameters(parameters)");
-        stop();
+        cluster.stopAll();
         start();
-        stop();
+        cluster.stopAll();
 
         start(withoutParameters);
         assertThat(logged()).contains("ERROR", "setParameters(parameters)");
@@ -429,7 +376,7 @@ class SetupCheckTest {
         @Override
         public void initialize(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
             super.initialize(server, group, storage);
-            opened.add(plugin.openSnapshots(server, group, storage, this, this));
+            cluster.closeLater(plugin.openSnapshots(server, group, storage, this, this));
         }
 
         @Override
@@ -461,7 +408,7 @@ class SetupCheckTest {
 
     @Test
     void aProxyAtThePublishedPortIsOnlyAWarning() throws Exception {
-        opened.add(new ServerSocket(port(self.getDataStreamAddress()), 1, InetAddress.getLoopbackAddress()));
+        cluster.closeLater(new ServerSocket(member.dataPort(), 1, InetAddress.getLoopbackAddress()));
         NettyConfigKeys.DataStream.setPort(properties, FreePorts.next());
 
         start();
@@ -483,7 +430,7 @@ class SetupCheckTest {
     @EnabledOnOs(value = OS.LINUX, disabledReason = "needs 127.0.0.2")
     void warnsOfSettingsThatMayBeIntended() throws Exception {
         RaftProperties copiedTooEarly = new RaftProperties(properties);
-        self = at(self, "127.0.0.2:" + port(self.getDataStreamAddress()));
+        self = at(self, "127.0.0.2:" + member.dataPort());
         other = at(other, self.getDataStreamAddress());
 
         start(server -> {
@@ -506,8 +453,7 @@ class SetupCheckTest {
         assertThat(logged()).contains("registry is not in use");
 
         RaftGroup added = RaftGroup.valueOf(GROUP, self, at(other, self.getDataStreamAddress()));
-        server.groupManagement(GroupManagementRequest.newAdd(
-                ClientId.randomId(), self.getId(), CallId.getAndIncrement(), added, false));
+        addGroup(server, added, false);
 
         await().atMost(Duration.ofMinutes(1)).until(() -> logged().contains("have the same data stream address"));
     }

@@ -1,24 +1,20 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.plugin.EmbeddedMember.peersOf;
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.disk.Trees;
 import io.filereplication.testing.FreePorts;
-import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.lang.reflect.Constructor;
 import java.lang.reflect.Method;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -26,10 +22,6 @@ import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
-import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
-import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
-import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftGroup;
@@ -38,62 +30,34 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.TransferLeadershipRequest;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.TimeDuration;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 /** Split brain on real servers: a node polls the other members before it bootstraps, and two histories never mix. */
 @Tag("slow")
 class SplitBrainNodeTest {
     private static final Duration LIMIT = Duration.ofSeconds(60);
-    private static final byte[] SECRET = "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8);
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(LIMIT);
 
-    private final List<RaftPeer> peers = List.of(peer("n1"), peer("n2"), peer("n3"));
+    private final EmbeddedMember n1 = cluster.member("n1");
+    private final EmbeddedMember n2 = cluster.member("n2");
+    private final EmbeddedMember n3 = cluster.member("n3");
+    private final RaftGroup all = cluster.group(n1, n2, n3);
     private final RaftProperties properties = new RaftProperties();
-    private final RaftGroupId group = RaftGroupId.randomId();
-    private final List<FileReplicationNode> started = new ArrayList<>();
+    private final RaftGroupId group = cluster.id();
 
-    @AfterEach
-    void stop() {
-        started.forEach(FileReplicationNode::close);
+    private FileReplicationNode start(EmbeddedMember member, RaftGroup listed, Duration timeout) throws IOException {
+        return cluster.start(
+                member.nodeBuilder(listed).setProperties(properties).setBootstrapTimeout(timeout));
     }
 
-    private static RaftPeer peer(String id) {
-        return RaftPeer.newBuilder()
-                .setId(id)
-                .setAddress("127.0.0.1:" + FreePorts.next())
-                .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
-                .build();
-    }
-
-    private FileReplicationNode start(int number, List<RaftPeer> listed, Duration timeout) throws IOException {
-        return start(settings(number, listed).setBootstrapTimeout(timeout));
-    }
-
-    private FileReplicationNode.Builder settings(int number, List<RaftPeer> listed) {
-        return FileReplicationNode.newBuilder()
-                .setPeer(listed.get(number - 1))
-                .setGroup(RaftGroup.valueOf(group, listed))
-                .setStorageRoot(directory.resolve(number + "/files"))
-                .setRaftDirectory(directory.resolve(number + "/raft"))
-                .setSecrets(ClusterSecrets.of("test", SECRET))
-                .setProperties(properties);
-    }
-
-    private FileReplicationNode start(FileReplicationNode.Builder settings) throws IOException {
-        FileReplicationNode node = settings.build();
-        started.add(node);
-        node.start();
-        return node;
-    }
-
-    private void put(FileReplicationNode node, String path) throws Exception {
-        Path source = Files.writeString(directory.resolve("source"), path);
-        node.files().putAsync(FilePath.of(path), source, Attributes.NONE).get(LIMIT.toSeconds(), TimeUnit.SECONDS);
+    private void startAll() throws IOException {
+        for (EmbeddedMember member : List.of(n1, n2, n3)) {
+            start(member, all, LIMIT);
+        }
     }
 
     private static void awaitRefusal(FileReplicationNode node, String part) {
@@ -103,31 +67,19 @@ class SplitBrainNodeTest {
         assertThat(node.group().fullyCaughtUp()).isFalse();
     }
 
-    private void loseRaftDirectory(int number) throws IOException {
-        lose(number + "/raft");
-    }
-
-    private void lose(String part) throws IOException {
-        try (Stream<Path> files = Files.walk(directory.resolve(part))) {
-            for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
-                Files.delete(file);
-            }
-        }
-    }
-
     /** The operator grows a group of one by editing the lists. The one node happens to be down. */
     @Test
     void newNodesWaitForTheListedMemberAndRejectIfItHasTheGroupWithoutThem() throws Exception {
-        try (FileReplicationNode alone = start(1, peers.subList(0, 1), LIMIT)) {
-            put(alone, "old");
+        try (FileReplicationNode alone = start(n1, cluster.group(n1), LIMIT)) {
+            cluster.putNow(alone, "old");
         }
-        FileReplicationNode second = start(2, peers, LIMIT);
-        FileReplicationNode third = start(3, peers, LIMIT);
-        FileReplicationNode first = start(1, peers, LIMIT);
+        FileReplicationNode second = start(n2, all, LIMIT);
+        FileReplicationNode third = start(n3, all, LIMIT);
+        FileReplicationNode first = start(n1, all, LIMIT);
 
         awaitRefusal(second, "not one of its members");
         awaitRefusal(third, "setJoining");
-        put(first, "new");
+        cluster.putNow(first, "new");
         assertThat(first.files().list("", null, 10)).hasSize(2);
         assertThat(first.refusal()).isEmpty();
         assertThat(first.group().members().here().problems())
@@ -142,14 +94,11 @@ class SplitBrainNodeTest {
      */
     @Test
     void aListenerStartsBeforeTheGroupHasIt() throws Exception {
-        List<RaftPeer> voters = peers.subList(0, 1);
-        put(start(1, voters, LIMIT), "old");
-        RaftPeer listener = RaftPeer.newBuilder(peers.get(1))
-                .setStartupRole(RaftPeerRole.LISTENER)
-                .build();
-        FileReplicationNode second = start(2, List.of(peers.get(0), listener), LIMIT);
+        cluster.putNow(start(n1, cluster.group(n1), LIMIT), "old");
+        EmbeddedMember listener = n2.asListener();
+        FileReplicationNode second = start(listener, cluster.group(n1, listener), LIMIT);
 
-        setMembers(voters, List.of(listener));
+        setMembers(peersOf(n1), peersOf(listener));
 
         await().atMost(LIMIT).until(() -> second.files().get(FilePath.of("old")) != null);
         assertThat(second.refusal()).isEmpty();
@@ -158,22 +107,20 @@ class SplitBrainNodeTest {
     /** Ratis starts a node only with a list that has this node. So a program may list it before it adds it. */
     @Test
     void aRejectedNodeTakesPartAsSoonAsTheGroupAddsIt() throws Exception {
-        FileReplicationNode first = start(1, peers.subList(0, 1), LIMIT);
-        put(first, "old");
-        FileReplicationNode second = start(2, peers.subList(0, 2), LIMIT);
+        FileReplicationNode first = start(n1, cluster.group(n1), LIMIT);
+        cluster.putNow(first, "old");
+        FileReplicationNode second = start(n2, cluster.group(n1, n2), LIMIT);
         awaitRefusal(second, "not one of its members");
         // From its second term on, Ratis would reply that the candidate must close itself.
-        awaitRejectedVote(second, peers.get(0), "n2 is not a member");
+        cluster.awaitRejectedVote(n2, n1, "n2 is not a member");
 
-        assertThat(first.group().changeMembers().add(peers.get(1), LIMIT))
-                .containsExactlyElementsOf(peers.subList(0, 2));
+        assertThat(first.group().changeMembers().add(n2.peer(), LIMIT)).containsExactlyElementsOf(peersOf(n1, n2));
 
         await().atMost(LIMIT).until(() -> second.files().get(FilePath.of("old")) != null);
-        put(second, "new");
+        cluster.putNow(second, "new");
         assertThat(second.refusal()).isEmpty();
         assertThat(second.group().raftProblem()).isEmpty();
-        assertThat(second.group().changeMembers().remove(peers.get(0).getId(), LIMIT))
-                .containsExactly(peers.get(1));
+        assertThat(second.group().changeMembers().remove(n1.id(), LIMIT)).containsExactly(n2.peer());
     }
 
     /**
@@ -182,30 +129,30 @@ class SplitBrainNodeTest {
      */
     @Test
     void aNodeThatIsRestartedWhileItJoinsRepeatsItsRequest() throws Exception {
-        try (FileReplicationNode alone = start(1, peers.subList(0, 1), LIMIT)) {
-            put(alone, "old");
+        try (FileReplicationNode alone = start(n1, cluster.group(n1), LIMIT)) {
+            cluster.putNow(alone, "old");
         }
-        Path log = Path.of("raft", group.getUuid().toString(), "current");
-        Path copy = Files.createDirectories(directory.resolve("2").resolve(log));
-        try (Stream<Path> files = Files.list(directory.resolve("1").resolve(log))) {
+        Path log = Path.of(group.getUuid().toString(), "current");
+        Path copy = Files.createDirectories(n2.raft().resolve(log));
+        try (Stream<Path> files = Files.list(n1.raft().resolve(log))) {
             // The copy stands for entries that n2 has received, which do not bring n1's owner with them.
             for (Path file : files.filter(each -> !each.endsWith("owner")).toList()) {
                 Files.copy(file, copy.resolve(file.getFileName()));
             }
         }
-        Path marker = Files.createFile(directory.resolve("2/raft/joining"));
-        FileReplicationNode first = start(1, peers.subList(0, 1), LIMIT);
+        Path marker = Files.createFile(n2.raft().resolve("joining"));
+        FileReplicationNode first = start(n1, cluster.group(n1), LIMIT);
 
-        start(settings(2, peers.subList(0, 2)).setJoining(true));
+        cluster.start(n2.nodeBuilder(cluster.group(n1, n2)).setJoining(true));
 
         await().atMost(LIMIT).until(() -> !Files.exists(marker));
         assertThat(first.server().getDivision(group).getRaftConf().getCurrentPeers())
-                .containsExactlyInAnyOrderElementsOf(peers.subList(0, 2));
+                .containsExactlyInAnyOrderElementsOf(peersOf(n1, n2));
     }
 
     private void setMembers(List<RaftPeer> voters, List<RaftPeer> listeners) throws Exception {
         try (RaftClient client = RaftClient.newBuilder()
-                .setRaftGroup(RaftGroup.valueOf(group, peers.get(0)))
+                .setRaftGroup(RaftGroup.valueOf(group, n1.peer()))
                 .setProperties(new RaftProperties())
                 .build()) {
             RaftClientReply changed = CompletableFuture.supplyAsync(() -> {
@@ -223,18 +170,16 @@ class SplitBrainNodeTest {
     /** Two of three nodes lose their disks and bootstrap again while the third is down. */
     @Test
     void twoHistoriesNeverMixAndEachSideNamesTheOther() throws Exception {
-        for (int number = 1; number <= 3; number++) {
-            start(number, peers, LIMIT);
-        }
-        put(started.get(0), "old");
-        started.forEach(FileReplicationNode::close);
-        lose("2");
-        lose("3");
-        FileReplicationNode second = start(2, peers, Duration.ZERO);
-        FileReplicationNode third = start(3, peers, Duration.ZERO);
-        put(second, "new");
+        startAll();
+        cluster.putNow(cluster.node(n1), "old");
+        cluster.stopAll();
+        n2.loseDisk();
+        n3.loseDisk();
+        FileReplicationNode second = start(n2, all, Duration.ZERO);
+        FileReplicationNode third = start(n3, all, Duration.ZERO);
+        cluster.putNow(second, "new");
 
-        FileReplicationNode first = start(1, peers, LIMIT);
+        FileReplicationNode first = start(n1, all, LIMIT);
 
         await().atMost(LIMIT)
                 .untilAsserted(() -> assertThat(first.group().members().here().problems())
@@ -245,10 +190,10 @@ class SplitBrainNodeTest {
         assertThat(first.files().get(FilePath.of("old"))).isNotNull();
         assertThat(first.files().get(FilePath.of("new"))).isNull();
         assertThat(second.files().get(FilePath.of("old"))).isNull();
-        put(third, "newer");
+        cluster.putNow(third, "newer");
 
         first.plugin().close(); // the first half of each stop
-        awaitRejectedVote(third, peers.get(0), "another history");
+        cluster.awaitRejectedVote(n3, n1, "another history");
     }
 
     /**
@@ -257,25 +202,20 @@ class SplitBrainNodeTest {
      */
     @Test
     void aLeaderAcceptsWritesAfterATransferThatFailedAtOnce() throws Exception {
-        FileReplicationNode node = start(1, peers.subList(0, 1), LIMIT);
-        put(node, "before");
+        FileReplicationNode node = start(n1, cluster.group(n1), LIMIT);
+        cluster.putNow(node, "before");
         Object transfers = call(node.server().getDivision(group), "getTransferLeadership");
         Constructor<?> context = Class.forName(transfers.getClass().getName() + "$Context")
                 .getDeclaredConstructor(TransferLeadershipRequest.class, Supplier.class);
         context.setAccessible(true);
         Supplier<?> noAppender = () -> null;
-        TransferLeadershipRequest request = new TransferLeadershipRequest(
-                ClientId.randomId(),
-                peers.get(0).getId(),
-                group,
-                1,
-                peers.get(1).getId(),
-                1_000);
+        TransferLeadershipRequest request =
+                new TransferLeadershipRequest(ClientId.randomId(), n1.id(), group, 1, n2.id(), 1_000);
 
         Object reply = call(transfers, "start", context.newInstance(request, noAppender));
 
         assertThat((CompletableFuture<?>) reply).isDone();
-        put(node, "after");
+        cluster.putNow(node, "after");
     }
 
     private static Object call(Object owner, String name, Object... arguments) throws ReflectiveOperationException {
@@ -289,86 +229,82 @@ class SplitBrainNodeTest {
     /** Ratis's client adopts the members that any server names, and then never finds the leader again. */
     @Test
     void aMemberOfAnotherHistoryCanBeRemoved() throws Exception {
-        List<RaftPeer> others = List.of(peers.get(0), peer("n4"));
-        start(settings(2, others)
-                .setStorageRoot(directory.resolve("4/files"))
-                .setRaftDirectory(directory.resolve("4/raft")));
-        put(start(1, others, LIMIT), "other");
-        started.forEach(FileReplicationNode::close);
-        FileReplicationNode second = start(2, peers, Duration.ZERO);
-        start(3, peers, Duration.ZERO);
-        put(second, "ours");
-        start(1, others, LIMIT);
+        EmbeddedMember n4 = cluster.member("n4");
+        RaftGroup others = cluster.group(n1, n4);
+        cluster.start(n4.nodeBuilder(others));
+        cluster.putNow(start(n1, others, LIMIT), "other");
+        cluster.stopAll();
+        FileReplicationNode second = start(n2, all, Duration.ZERO);
+        start(n3, all, Duration.ZERO);
+        cluster.putNow(second, "ours");
+        start(n1, others, LIMIT);
 
-        second.group().changeMembers().force().remove(peers.get(0).getId(), LIMIT);
+        second.group().changeMembers().force().remove(n1.id(), LIMIT);
 
-        put(second, "without n1");
+        cluster.putNow(second, "without n1");
     }
 
     /** The node reaches the leader, but the leader does not reach the node, which listens at a wrong port. */
     @Test
     void aNodeThatNeverGotALogEntryHasLostNothing() throws Exception {
-        FileReplicationNode first = start(1, peers, Duration.ZERO);
-        put(start(2, peers, Duration.ZERO), "old");
-        put(first, "older");
-        RaftPeer unreachable = RaftPeer.newBuilder(peers.get(2))
-                .setAddress("127.0.0.1:" + FreePorts.next())
-                .build();
-        try (FileReplicationNode third = start(3, List.of(peers.get(0), peers.get(1), unreachable), LIMIT)) {
+        FileReplicationNode first = start(n1, all, Duration.ZERO);
+        cluster.putNow(start(n2, all, Duration.ZERO), "old");
+        cluster.putNow(first, "older");
+        EmbeddedMember unreachable = n3.with(peer -> peer.setAddress("127.0.0.1:" + FreePorts.next()));
+        try (FileReplicationNode third = start(unreachable, cluster.group(n1, n2, unreachable), LIMIT)) {
             await().atMost(LIMIT)
                     .until(() -> third.group().parts().raft.participation.mayServe());
-            put(first, "oldest");
+            cluster.putNow(first, "oldest");
         }
         assertThat(first.group().manifest().session(NodeId.of("n3"))).isNull();
 
-        FileReplicationNode third = start(3, peers, LIMIT);
+        FileReplicationNode third = start(n3, all, LIMIT);
 
-        put(third, "new");
+        cluster.putNow(third, "new");
     }
 
     @Test
     void aNodeThatLostItsRaftDirectoryDoesNotVoteAgainUnderItsId() throws Exception {
-        for (int number = 1; number <= 3; number++) {
-            start(number, peers, LIMIT);
-        }
-        FileReplicationNode third = started.get(2);
-        put(third, "old");
+        startAll();
+        FileReplicationNode third = cluster.node(n3);
+        cluster.putNow(third, "old");
         await().atMost(LIMIT)
-                .until(() -> started.stream().allMatch(node -> node.files().get(FilePath.of("old")) != null));
+                .until(() ->
+                        cluster.nodes().stream().allMatch(node -> node.files().get(FilePath.of("old")) != null));
         third.close();
-        loseRaftDirectory(3);
+        Trees.delete(n3.raft());
 
-        FileReplicationNode empty = start(3, peers, LIMIT);
+        FileReplicationNode empty = start(n3, all, LIMIT);
         awaitRefusal(empty, "remove n3");
-        put(started.get(0), "new");
+        cluster.putNow(cluster.node(n1), "new");
 
         empty.plugin().close(); // the first half of each stop
-        awaitRejectedVote(started.get(0), peers.get(2), "must not vote again");
+        cluster.awaitRejectedVote(n1, n3, "must not vote again");
         assertThat(empty.server().getDivision(group).getRaftLog().getNextIndex())
                 .isZero();
         empty.close();
 
-        Files.writeString(directory.resolve("3/raft/" + group.getUuid() + "/current/raft-meta"), "term=1\nvotedFor=\n");
-        awaitRefusal(start(3, peers, LIMIT), "remove n3");
+        Files.writeString(n3.raft().resolve(group.getUuid() + "/current/raft-meta"), "term=1\nvotedFor=\n");
+        awaitRefusal(start(n3, all, LIMIT), "remove n3");
     }
 
     /** The founder's settings never name the members that it has added. */
     @Test
     void aFounderThatLostItsRaftDirectoryDoesNotVoteInItsOldGroup() throws Exception {
-        FileReplicationNode first = start(1, peers.subList(0, 1), LIMIT);
-        put(first, "old");
+        FileReplicationNode first = start(n1, cluster.group(n1), LIMIT);
+        cluster.putNow(first, "old");
         // No further elections: the founder would elect itself, and begin another history.
         RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(5, TimeUnit.MINUTES));
         RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(10, TimeUnit.MINUTES));
-        FileReplicationNode second = start(2, peers.subList(0, 2), LIMIT);
-        first.group().changeMembers().add(peers.get(1), LIMIT);
+        start(n2, cluster.group(n1, n2), LIMIT);
+        first.group().changeMembers().add(n2.peer(), LIMIT);
         first.close();
-        loseRaftDirectory(1);
+        Trees.delete(n1.raft());
 
-        start(1, peers.subList(0, 1), LIMIT);
+        start(n1, cluster.group(n1), LIMIT);
 
-        awaitRejectedVote(second, peers.get(0), "must not vote again");
-        assertThat(started.get(2).refusal()).get().asString().contains("its group had more");
+        cluster.awaitRejectedVote(n2, n1, "must not vote again");
+        assertThat(cluster.node(n1).refusal()).get().asString().contains("its group had more");
     }
 
     /**
@@ -377,39 +313,19 @@ class SplitBrainNodeTest {
      */
     @Test
     void aNodeThatWaitsIsNotElectedByOneThatDoesNot() throws Exception {
-        for (int number = 1; number <= 3; number++) {
-            start(number, peers, LIMIT);
-        }
-        put(started.get(0), "old");
-        started.forEach(FileReplicationNode::close);
-        lose("2");
-        lose("3");
-        FileReplicationNode second = start(2, peers, Duration.ZERO);
-        FileReplicationNode third = start(3, peers, Duration.ofHours(1));
+        startAll();
+        cluster.putNow(cluster.node(n1), "old");
+        cluster.stopAll();
+        n2.loseDisk();
+        n3.loseDisk();
+        FileReplicationNode second = start(n2, all, Duration.ZERO);
+        start(n3, all, Duration.ofHours(1));
 
-        awaitRejectedVote(third, peers.get(1), "n3 must not lead");
+        cluster.awaitRejectedVote(n3, n2, "n3 must not lead");
 
-        start(1, peers, LIMIT);
+        start(n1, all, LIMIT);
         await().atMost(LIMIT)
                 .untilAsserted(() -> assertThat(second.group().members().here().problems())
                         .anyMatch(problem -> problem.contains("waits until the group of n1 has a leader")));
-    }
-
-    private void awaitRejectedVote(FileReplicationNode from, RaftPeer to, String reason) {
-        await().atMost(LIMIT)
-                .untilAsserted(
-                        () -> assertThatThrownBy(() -> requestVote(from, to)).hasStackTraceContaining(reason));
-    }
-
-    private void requestVote(FileReplicationNode from, RaftPeer to) throws IOException {
-        from.server()
-                .getServerRpc()
-                .requestVote(RequestVoteRequestProto.newBuilder()
-                        .setServerRequest(RaftRpcRequestProto.newBuilder()
-                                .setRaftGroupId(RaftGroupIdProto.newBuilder().setId(group.toByteString()))
-                                .setRequestorId(from.server().getId().toByteString())
-                                .setReplyId(to.getId().toByteString()))
-                        .setPreVote(true)
-                        .build());
     }
 }

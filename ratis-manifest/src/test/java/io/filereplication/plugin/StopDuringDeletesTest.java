@@ -8,68 +8,37 @@ import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.manifest.Manifest;
-import io.filereplication.testing.FreePorts;
-import io.filereplication.wire.ClusterSecrets;
-import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.apache.ratis.protocol.RaftGroup;
-import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.protocol.RaftPeer;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 
 /** A node closes its store before its server, which applies entries meanwhile, and then writes a snapshot. */
 @Tag("slow")
 @Timeout(180)
 class StopDuringDeletesTest {
-    private static final byte[] SECRET = "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8);
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final FilePath PATH = FilePath.of("blocked/a");
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final RaftPeer writing = peer("n1", 1);
-    private final RaftPeer stopping = peer("n2", 0);
-    private final RaftGroup group = RaftGroup.valueOf(RaftGroupId.randomId(), writing, stopping);
-
-    private static RaftPeer peer(String id, int priority) {
-        return RaftPeer.newBuilder()
-                .setId(id)
-                .setAddress("127.0.0.1:" + FreePorts.next())
-                .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
-                .setPriority(priority)
-                .build();
-    }
-
-    private Path rootOf(RaftPeer peer) {
-        return directory.resolve(peer.getId() + "/files");
-    }
-
-    private FileReplicationNode start(RaftPeer peer) throws IOException {
-        FileReplicationNode node = FileReplicationNode.newBuilder()
-                .setPeer(peer)
-                .setGroup(group)
-                .setStorageRoot(rootOf(peer))
-                .setRaftDirectory(directory.resolve(peer.getId() + "/raft"))
-                .setSecrets(ClusterSecrets.of("test", SECRET))
-                .build();
-        node.start();
-        return node;
-    }
+    private final Path directory = cluster.directory();
+    private final EmbeddedMember writing = cluster.member("n1").with(peer -> peer.setPriority(1));
+    private final EmbeddedMember stopping = cluster.member("n2");
+    private final RaftGroup group = cluster.group(writing, stopping);
 
     /** Only the log entry shows that the file is lost, so no snapshot may cover that entry. */
     @Test
     void anUnpublishedFileThatIsDeletedAfterTheStoreHasClosedIsInTheTrashAfterARestart() throws Exception {
-        Files.createSymbolicLink(Files.createDirectories(rootOf(stopping)).resolve("blocked"), Path.of("nowhere"));
-        try (FileReplicationNode writer = start(writing)) {
+        Files.createSymbolicLink(Files.createDirectories(stopping.files()).resolve("blocked"), Path.of("nowhere"));
+        try (FileReplicationNode writer = cluster.start(writing.nodeBuilder(group))) {
             FileEntry entry;
-            try (FileReplicationNode follower = start(stopping)) {
+            try (FileReplicationNode follower = cluster.start(stopping.nodeBuilder(group))) {
                 await().atMost(TIMEOUT)
                         .until(() -> writer.group().fullyCaughtUp()
                                 && follower.group().fullyCaughtUp());
@@ -82,7 +51,7 @@ class StopDuringDeletesTest {
                 await().atMost(TIMEOUT).until(() -> manifest.get(PATH) == null);
             }
 
-            try (FileReplicationNode restarted = start(stopping)) {
+            try (FileReplicationNode restarted = cluster.start(stopping.nodeBuilder(group))) {
                 assertThat(restarted.files().awaitCurrent()).succeedsWithin(TIMEOUT);
 
                 assertThat(restarted.files().deleted(""))

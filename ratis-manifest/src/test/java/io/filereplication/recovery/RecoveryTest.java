@@ -1,5 +1,7 @@
 package io.filereplication.recovery;
 
+import static io.filereplication.plugin.EmbeddedMember.newPeer;
+import static io.filereplication.plugin.LocalCluster.copyTree;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -16,15 +18,14 @@ import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.LocalCluster;
 import io.filereplication.plugin.RecoveryReport;
-import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -40,7 +41,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.util.FileUtils;
 import org.apache.ratis.util.SizeInBytes;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -66,17 +67,13 @@ class RecoveryTest {
     @TempDir
     Path home;
 
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(LIMIT);
+
     private final List<RaftPeer> peers = peers();
-    private final List<FileReplicationNode> started = new ArrayList<>();
 
     private static List<RaftPeer> peers() {
-        return Stream.of("n1", "n2", "n3")
-                .map(id -> RaftPeer.newBuilder()
-                        .setId(id)
-                        .setAddress("127.0.0.1:" + FreePorts.next())
-                        .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
-                        .build())
-                .toList();
+        return List.of(newPeer("n1"), newPeer("n2"), newPeer("n3"));
     }
 
     @BeforeAll
@@ -94,7 +91,7 @@ class RecoveryTest {
             long index = n1.server().getDivision(GROUP).getInfo().getLastAppliedIndex();
             await().atMost(LIMIT)
                     .until(() -> n1.server().getDivision(GROUP).getRaftLog().getFlushIndex() >= index);
-            copy(logOf(original).resolve("current"), original.resolve("early/current"));
+            copyTree(logOf(original).resolve("current"), original.resolve("early/current"));
             n1.files().deleteAsync(FilePath.of("deleted")).get(LIMIT.toSeconds(), TimeUnit.SECONDS);
             put(n1, "replaced", "second");
             put(n1, "new/file", "new");
@@ -114,12 +111,7 @@ class RecoveryTest {
 
     @BeforeEach
     void copyGroup() throws IOException {
-        copy(original, home);
-    }
-
-    @AfterEach
-    void stop() {
-        started.forEach(FileReplicationNode::close);
+        copyTree(original, home);
     }
 
     @Test
@@ -133,9 +125,9 @@ class RecoveryTest {
         assertThat(recovered.page(null, 10)).isEqualTo(acknowledged);
         assertThat(logOf(home).resolve(".filereplication")).doesNotExist();
 
-        FileReplicationNode n1 = start(n1().setJoining(true));
-        FileReplicationNode n2 = start(settings(home, peers, 2));
-        FileReplicationNode n3 = start(settings(home, peers, 3));
+        FileReplicationNode n1 = cluster.start(n1().setJoining(true));
+        FileReplicationNode n2 = cluster.start(settings(home, peers, 2));
+        FileReplicationNode n3 = cluster.start(settings(home, peers, 3));
         put(n2, "of the former group", "x");
         put(n1, "after", "after");
         n1.files().deleteAsync(FilePath.of("stays")).get(LIMIT.toSeconds(), TimeUnit.SECONDS);
@@ -149,7 +141,7 @@ class RecoveryTest {
         n3.close();
         Object inode = Files.getAttribute(home.resolve("n2/files/new/file"), "unix:ino");
         FileUtils.deleteFully(home.resolve("n2/raft"));
-        start(settings(home, peers, 2)
+        cluster.start(settings(home, peers, 2)
                 .setGroup(RaftGroup.valueOf(GROUP))
                 .setAddresses(peers)
                 .setJoining(true));
@@ -189,7 +181,7 @@ class RecoveryTest {
             case "journal" -> delete(home.resolve("n1/files").resolve(Names.OWN), "journal-*");
             case "older copy" -> {
                 FileUtils.deleteFully(log);
-                copy(home.resolve("early"), log);
+                copyTree(home.resolve("early"), log);
             }
             case "snapshot" -> Files.writeString(log.resolve("sm/snapshot.99_999"), "FRMANIF\ndamaged");
             default -> {
@@ -292,7 +284,7 @@ class RecoveryTest {
             }
             members.add(now.members().size());
             FileUtils.deleteFully(home.resolve("n1"));
-            copy(original.resolve("n1"), home.resolve("n1"));
+            copyTree(original.resolve("n1"), home.resolve("n1"));
         }
         assertThat(members).startsWith(3).endsWith(1);
     }
@@ -324,7 +316,7 @@ class RecoveryTest {
             assertThat(RaftDirectory.list(logOf(home), "before-recovery-*")).containsExactly(oldLog);
             assertThat(manifestIn(oldLog).appliedIndex()).isEqualTo(lastIndex);
             FileUtils.deleteFully(home.resolve("n1"));
-            copy(original.resolve("n1"), home.resolve("n1"));
+            copyTree(original.resolve("n1"), home.resolve("n1"));
         }
     }
 
@@ -380,13 +372,6 @@ class RecoveryTest {
                         "test", "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8)));
     }
 
-    private FileReplicationNode start(FileReplicationNode.Builder settings) throws IOException {
-        FileReplicationNode node = settings.build();
-        started.add(node);
-        node.start();
-        return node;
-    }
-
     private static void put(FileReplicationNode node, String path, String content) throws Exception {
         Path source = Files.writeString(Files.createTempFile(original, "source", null), content);
         node.files()
@@ -423,19 +408,6 @@ class RecoveryTest {
     private static void delete(Path directory, String glob) throws IOException {
         for (Path file : RaftDirectory.list(directory, glob)) {
             Files.delete(file);
-        }
-    }
-
-    private static void copy(Path from, Path to) throws IOException {
-        try (Stream<Path> all = Files.walk(from)) {
-            for (Path path : all.toList()) {
-                Path target = to.resolve(from.relativize(path));
-                if (Files.isDirectory(path)) {
-                    Files.createDirectories(target);
-                } else {
-                    Files.copy(path, target, StandardCopyOption.COPY_ATTRIBUTES);
-                }
-            }
         }
     }
 }

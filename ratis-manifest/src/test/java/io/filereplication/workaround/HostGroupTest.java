@@ -5,12 +5,9 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.plugin.EmbeddedMember;
 import io.filereplication.plugin.FileReplicationPlugin;
-import io.filereplication.wire.ClusterSecrets;
+import io.filereplication.plugin.LocalCluster;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayDeque;
-import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -27,54 +24,41 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.server.storage.RaftStorage.StartupOption;
-import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 /** The interceptors do not harm an application's own group. Its leader is a plain Ratis server. */
 @Tag("long")
 class HostGroupTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
-    private final RaftGroupId group = RaftGroupId.randomId();
-    private final Deque<AutoCloseable> opened = new ArrayDeque<>();
+    private final RaftGroupId group = cluster.id();
     private final Parameters parameters = new Parameters();
     private final Network network = new Network();
-    private EmbeddedMember second;
-    private RaftPeer leading;
+    private final EmbeddedMember first = cluster.member("n1");
+    private final EmbeddedMember second = cluster.member("n2");
     private RaftServer leader;
+    private FileReplicationPlugin plugin;
 
     @BeforeEach
     void startTheLeader() throws IOException {
         GrpcConfigKeys.Server.setServicesCustomizer(parameters, (builder, types) -> builder.intercept(network));
-        second = EmbeddedMember.of("n2", directory);
-        EmbeddedMember first = EmbeddedMember.of("n1", directory);
-        leading = first.peer();
         RaftProperties properties = first.properties();
         properties.set(RaftServerConfigKeys.Rpc.REQUEST_TIMEOUT_KEY, "1s");
-        leader = start(first, properties, new Parameters(), id -> new BaseStateMachine());
-        add(leader, leading);
+        leader = cluster.start(first.ratisBuilder(properties, new Parameters(), id -> new BaseStateMachine()));
+        add(leader, first.peer());
         await().atMost(TIMEOUT).until(() -> leader.getDivision(group).getInfo().isLeaderReady());
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        while (!opened.isEmpty()) {
-            opened.pop().close();
-        }
     }
 
     @Test
@@ -82,7 +66,7 @@ class HostGroupTest {
         RaftServer follower = startWithPlugin(second);
         join(follower);
         awaitCommitOn(follower);
-        setVoters(leading);
+        setVoters(first.peer());
         remove(follower);
 
         network.losesNextAppend.set(true);
@@ -93,56 +77,31 @@ class HostGroupTest {
 
     @Test
     void aServerThatIsBuiltAgainWithTheSameParametersConfirmsEntries() throws Exception {
-        startWithPlugin(second);
-        opened.pop().close();
-        opened.pop().close();
+        startWithPlugin(second).close();
+        plugin.close();
 
         join(startWithPlugin(second));
     }
 
     @Test
     void anotherServerWithTheSameParametersConfirmsEntries() throws Exception {
-        startWithPlugin(EmbeddedMember.of("n3", directory));
+        startWithPlugin(cluster.member("n3"));
 
-        join(start(second, second.properties(), parameters, id -> new BaseStateMachine()));
+        join(cluster.start(second.ratisBuilder(second.properties(), parameters, id -> new BaseStateMachine())));
     }
 
     private RaftServer startWithPlugin(EmbeddedMember member) throws Exception {
-        RaftProperties properties = member.properties();
-        properties.set("raft.datastream.type", "NETTY");
-        properties.set("raft.netty.dataStream.host", "127.0.0.1");
-        properties.setInt("raft.netty.dataStream.port", member.dataPort());
-        RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);
-        FileReplicationPlugin plugin = FileReplicationPlugin.newBuilder()
-                .setServerId(member.peer().getId())
-                .setProperties(properties)
-                .setParameters(parameters)
-                .setSecrets(ClusterSecrets.fromFile(member.data().resolve("secret")))
-                .build();
-        opened.push(plugin);
-        RaftServer server = start(member, properties, parameters, plugin.registry(id -> new BaseStateMachine()));
+        RaftProperties properties = member.prepareForPlugin(member.properties());
+        plugin = cluster.closeLater(member.pluginBuilder(properties, parameters).build());
+        RaftServer server = cluster.start(
+                member.ratisBuilder(properties, parameters, plugin.registry(id -> new BaseStateMachine())));
         plugin.start(server);
-        return server;
-    }
-
-    private RaftServer start(
-            EmbeddedMember member, RaftProperties properties, Parameters objects, StateMachine.Registry registry)
-            throws IOException {
-        RaftServer server = RaftServer.newBuilder()
-                .setServerId(member.peer().getId())
-                .setProperties(properties)
-                .setParameters(objects)
-                .setStateMachineRegistry(registry)
-                .setOption(StartupOption.RECOVER)
-                .build();
-        opened.push(server);
-        server.start();
         return server;
     }
 
     private void join(RaftServer follower) throws IOException {
         add(follower);
-        setVoters(leading, second.peer());
+        setVoters(first.peer(), second.peer());
     }
 
     private void add(RaftServer server, RaftPeer... peers) throws IOException {

@@ -3,21 +3,19 @@ package io.filereplication.workaround;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.filereplication.testing.FreePorts;
+import io.filereplication.plugin.EmbeddedMember;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.List;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.NotificationProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
@@ -36,22 +34,12 @@ class SnapshotConfigurationFixTest {
 
     @Test
     void anAppliedConfigurationIsNeverRemovedAndOthersAreAdopted(@TempDir Path directory) throws Exception {
-        int port = FreePorts.next();
-        RaftPeer self = RaftPeer.newBuilder()
-                .setId("n1")
-                .setAddress("127.0.0.1:" + port)
-                .build();
-        RaftGroup group = RaftGroup.valueOf(RaftGroupId.randomId(), self);
-        RaftProperties properties = new RaftProperties();
-        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
-        GrpcConfigKeys.Server.setPort(properties, port);
-        RaftServerConfigKeys.setStorageDir(properties, List.of(directory.toFile()));
+        EmbeddedMember member = EmbeddedMember.of("n1", directory);
+        RaftGroup group = RaftGroup.valueOf(RaftGroupId.randomId(), member.peer());
+        RaftProperties properties = member.plainProperties();
         RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, false);
-        RaftServer server = RaftServer.newBuilder()
-                .setServerId(self.getId())
+        RaftServer server = member.ratisBuilder(properties, new Parameters(), id -> new BaseStateMachine())
                 .setGroup(group)
-                .setProperties(properties)
-                .setStateMachine(new BaseStateMachine())
                 .build();
         try {
             server.start();

@@ -1,25 +1,20 @@
 package io.filereplication.cli.backup;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.awaitility.Awaitility.await;
 
 import io.filereplication.cli.Said;
-import io.filereplication.config.NodeKeys;
 import io.filereplication.manifest.Change;
-import io.filereplication.node.RunningNode;
 import io.filereplication.node.backup.Backup;
 import io.filereplication.node.backup.BackupList;
-import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.ExitCode;
-import io.filereplication.testing.FreePorts;
+import io.filereplication.plugin.LocalCluster;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -37,29 +32,12 @@ class BackupCommandsTest {
     @TempDir
     Path backups;
 
-    private static RunningNode node;
+    @AutoClose
+    private static final LocalCluster cluster = new LocalCluster();
 
     @BeforeAll
     static void startNode() throws Exception {
-        Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
-                .succeeds();
-        node = RunningNode.start(ProcessSettings.of(
-                home,
-                Map.of(
-                        NodeKeys.ID,
-                        "n1",
-                        NodeKeys.PEERS,
-                        "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next(),
-                        NodeKeys.HTTP,
-                        ProcessSettings.OFF)));
-        await("the node is ready")
-                .atMost(Duration.ofSeconds(60))
-                .until(() -> fr("status", "--check").code() == 0);
-    }
-
-    @AfterAll
-    static void stopNode() {
-        node.close();
+        cluster.startFrNode(home, Map.of());
     }
 
     private static Said fr(Object... arguments) {

@@ -1,23 +1,19 @@
 package io.filereplication.cli.backup;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.awaitility.Awaitility.await;
 
 import io.filereplication.cli.Said;
-import io.filereplication.config.NodeKeys;
 import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.ExitCode;
-import io.filereplication.testing.FreePorts;
+import io.filereplication.plugin.LocalCluster;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
-import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -58,7 +54,8 @@ class CompactionWarningTest {
     @TempDir
     static Path home;
 
-    private static RunningNode node;
+    @AutoClose
+    private static final LocalCluster cluster = new LocalCluster();
 
     @TempDir
     Path scratch;
@@ -68,26 +65,7 @@ class CompactionWarningTest {
 
     @BeforeAll
     static void startNode() throws Exception {
-        node = start(home);
-    }
-
-    private static RunningNode start(Path home) throws Exception {
-        Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
-                .succeeds();
-        String peers = "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next();
-        RunningNode started = RunningNode.start(ProcessSettings.of(
-                home, Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, peers, NodeKeys.HTTP, ProcessSettings.OFF)));
-        await("the node is ready")
-                .atMost(Duration.ofSeconds(60))
-                .until(() -> Said.run("", List.of("status", "--check", "--dir", home.toString()))
-                                .code()
-                        == 0);
-        return started;
-    }
-
-    @AfterAll
-    static void stopNode() {
-        node.close();
+        cluster.startFrNode(home, Map.of());
     }
 
     @BeforeEach
@@ -208,7 +186,7 @@ class CompactionWarningTest {
 
     @Test
     void theLogIndexOfAnotherClusterIsNotCompared(@TempDir Path otherHome) throws Exception {
-        try (RunningNode unused = start(otherHome)) {
+        try (RunningNode unused = cluster.startFrNode(otherHome, Map.of())) {
             Said.run("merged", arguments("put - @m", otherHome)).succeeds();
 
             assertThat(Said.run("", arguments("restore --from BACKUP", otherHome))

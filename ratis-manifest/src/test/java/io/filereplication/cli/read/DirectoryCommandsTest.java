@@ -6,14 +6,11 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.cli.Said;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
-import io.filereplication.config.NodeKeys;
-import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.FileReplicationConfigKeys;
-import io.filereplication.testing.FreePorts;
+import io.filereplication.plugin.LocalCluster;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -29,7 +26,7 @@ import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
-import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -51,32 +48,12 @@ class DirectoryCommandsTest {
     @TempDir
     Path work;
 
-    private static RunningNode node;
+    @AutoClose
+    private static final LocalCluster cluster = new LocalCluster(TIMEOUT);
 
     @BeforeAll
     static void startNode() throws Exception {
-        Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
-                .succeeds();
-        String peer = "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next();
-        node = RunningNode.start(ProcessSettings.of(
-                home,
-                Map.of(
-                        NodeKeys.ID,
-                        "n1",
-                        NodeKeys.PEERS,
-                        peer,
-                        NodeKeys.HTTP,
-                        ProcessSettings.OFF,
-                        FileReplicationConfigKeys.Trash.SIZE_KEY,
-                        "1MB")));
-        await("the node is ready")
-                .atMost(TIMEOUT)
-                .until(() -> ask("status", "--check").code() == 0);
-    }
-
-    @AfterAll
-    static void stopNode() {
-        node.close();
+        cluster.startFrNode(home, Map.of(FileReplicationConfigKeys.Trash.SIZE_KEY, "1MB"));
     }
 
     private static Said ask(String... arguments) {

@@ -9,12 +9,9 @@ import io.filereplication.Attributes;
 import io.filereplication.cli.Said;
 import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.console.Streams;
-import io.filereplication.config.NodeKeys;
-import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
-import io.filereplication.testing.FreePorts;
+import io.filereplication.plugin.LocalCluster;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
@@ -29,7 +26,7 @@ import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
-import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -50,24 +47,14 @@ class SyncCommandTest {
     @TempDir
     Path source;
 
-    private static RunningNode node;
+    @AutoClose
+    private static final LocalCluster cluster = new LocalCluster(TIMEOUT);
+
     private String prefix;
 
     @BeforeAll
     static void startNode() throws Exception {
-        Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
-                .succeeds();
-        String peer = "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next();
-        node = RunningNode.start(ProcessSettings.of(
-                home, Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, peer, NodeKeys.HTTP, ProcessSettings.OFF)));
-        await("the node is ready")
-                .atMost(TIMEOUT)
-                .until(() -> run("", "status", "--check").code() == 0);
-    }
-
-    @AfterAll
-    static void stopNode() {
-        node.close();
+        cluster.startFrNode(home, Map.of());
     }
 
     @BeforeEach

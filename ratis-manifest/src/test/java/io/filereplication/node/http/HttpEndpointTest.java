@@ -7,10 +7,11 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.Attributes;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
+import io.filereplication.plugin.EmbeddedMember;
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.LocalCluster;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.testing.PrometheusParser;
-import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -29,14 +30,11 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
-import org.apache.ratis.protocol.RaftGroup;
-import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -45,9 +43,10 @@ import org.junit.jupiter.params.provider.CsvSource;
 class HttpEndpointTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    @TempDir
-    Path directory;
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster();
 
+    private final Path directory = cluster.directory();
     private final CompletableFuture<Boolean> caughtUp = new CompletableFuture<>();
     private final HttpClient client =
             HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
@@ -56,25 +55,13 @@ class HttpEndpointTest {
 
     @BeforeEach
     void open() throws IOException {
-        RaftPeer self = RaftPeer.newBuilder()
-                .setId("n1")
-                .setAddress("127.0.0.1:" + FreePorts.next())
-                .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
-                .build();
-        node = FileReplicationNode.newBuilder()
-                .setPeer(self)
-                .setGroup(RaftGroup.valueOf(RaftGroupId.randomId(), self))
-                .setStorageRoot(directory.resolve("files"))
-                .setRaftDirectory(directory.resolve("raft"))
-                .setSecrets(ClusterSecrets.of(
-                        "k", "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8)))
-                .setEvents(new FileEvents() {
-                    @Override
-                    public void onReadinessChanged(boolean ready) {
-                        caughtUp.complete(ready);
-                    }
-                })
-                .build();
+        EmbeddedMember member = cluster.member("n1");
+        node = cluster.build(member.nodeBuilder(cluster.group(member)).setEvents(new FileEvents() {
+            @Override
+            public void onReadinessChanged(boolean ready) {
+                caughtUp.complete(ready);
+            }
+        }));
         endpoint = HttpEndpoint.open(
                 node, "sales", new InetSocketAddress(InetAddress.getLoopbackAddress(), FreePorts.next()));
     }
@@ -82,7 +69,6 @@ class HttpEndpointTest {
     @AfterEach
     void close() {
         endpoint.close();
-        node.close();
     }
 
     @Test
