@@ -149,7 +149,7 @@ class ConfiguredNodeTest {
         assertThat(node.files().awaitLocal(FILE, BOUND)).succeedsWithin(BOUND);
 
         assertThat(node.server().getId()).hasToString("n2");
-        assertThat(node.refusal()).isEmpty();
+        assertThat(node.refused()).isEmpty();
         node.files().put(FilePath.of("own"), source, NONE);
     }
 
@@ -193,7 +193,7 @@ class ConfiguredNodeTest {
 
         node.start();
         await().atMost(BOUND).pollInterval(Duration.ofMillis(1)).until(() -> {
-            assertThat(node.refusal()).isEmpty();
+            assertThat(node.refused()).isEmpty();
             assertThat(group.raftProblem().filter(RaftHealth.Problem::needsRestart))
                     .isEmpty();
             return group.fullyCaughtUp();

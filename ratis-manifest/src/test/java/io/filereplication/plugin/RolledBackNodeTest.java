@@ -189,7 +189,7 @@ class RolledBackNodeTest {
         cluster.start(settings(n3).setGroup(cluster.group(n3)));
 
         await().atMost(LIMIT).until(() -> cluster.node(n3).refused().isPresent());
-        assertThat(cluster.node(n3).refusal()).get().asString().contains("raft-meta.conf");
+        assertThat(cluster.node(n3).refused().orElseThrow().sentence()).contains("raft-meta.conf");
     }
 
     /** Otherwise the next purge would take the list away, long after the damage. */

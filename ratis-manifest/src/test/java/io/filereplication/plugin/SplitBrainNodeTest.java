@@ -61,8 +61,8 @@ class SplitBrainNodeTest {
     }
 
     private static void awaitRefusal(FileReplicationNode node, String part) {
-        await().atMost(LIMIT).until(() -> node.refusal().isPresent());
-        assertThat(node.refusal().get()).contains(part);
+        await().atMost(LIMIT).until(() -> node.refused().isPresent());
+        assertThat(node.refused().get().sentence()).contains(part);
         assertThat(node.group().raftProblem()).isPresent();
         assertThat(node.group().fullyCaughtUp()).isFalse();
     }
@@ -81,7 +81,7 @@ class SplitBrainNodeTest {
         awaitRefusal(third, "setJoining");
         cluster.putNow(first, "new");
         assertThat(first.files().list("", null, 10)).hasSize(2);
-        assertThat(first.refusal()).isEmpty();
+        assertThat(first.refused()).isEmpty();
         assertThat(first.group().members().here().problems())
                 .as("a group of one must not pass for the three that are listed")
                 .anyMatch(problem -> problem.startsWith(
@@ -101,7 +101,7 @@ class SplitBrainNodeTest {
         setMembers(peersOf(n1), peersOf(listener));
 
         await().atMost(LIMIT).until(() -> second.files().get(FilePath.of("old")) != null);
-        assertThat(second.refusal()).isEmpty();
+        assertThat(second.refused()).isEmpty();
     }
 
     /** Ratis starts a node only with a list that has this node. So a program may list it before it adds it. */
@@ -118,7 +118,7 @@ class SplitBrainNodeTest {
 
         await().atMost(LIMIT).until(() -> second.files().get(FilePath.of("old")) != null);
         cluster.putNow(second, "new");
-        assertThat(second.refusal()).isEmpty();
+        assertThat(second.refused()).isEmpty();
         assertThat(second.group().raftProblem()).isEmpty();
         assertThat(second.group().changeMembers().remove(n1.id(), LIMIT)).containsExactly(n2.peer());
     }
@@ -304,7 +304,7 @@ class SplitBrainNodeTest {
         start(n1, cluster.group(n1), LIMIT);
 
         cluster.awaitRejectedVote(n2, n1, "must not vote again");
-        assertThat(cluster.node(n1).refusal()).get().asString().contains("its group had more");
+        assertThat(cluster.node(n1).refused().orElseThrow().sentence()).contains("its group had more");
     }
 
     /**
