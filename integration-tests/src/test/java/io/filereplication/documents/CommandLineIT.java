@@ -13,8 +13,8 @@ import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Runs the shell blocks of docs/cli.md: starts a cluster, and puts, fetches and restores files. Also runs the README's
- * commands there.
+ * Runs the shell blocks of docs/cli.md: starts a cluster, and puts, fetches and restores files. Also checks the
+ * output that the page shows.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc and GNU tools")
 class CommandLineIT {
@@ -32,18 +32,18 @@ class CommandLineIT {
                 .as("the commands that install fr, which InstallationIT runs")
                 .startsWith("mkdir -p ~/file-replication\n");
         Documents.Block stopping = blocks.remove(blocks.size() - 1);
-        Documents.Block readme = Documents.blocks(Documents.root().resolve("README.md"), "console")
+        Documents.Block sample = Documents.blocks(Documents.root().resolve("docs/cli.md"), "console")
                 .get(0);
         try (ShellScript script = new ShellScript(home, "~/fr-cluster")) {
             blocks.forEach(script::add);
-            script.add(readme.toString(), writingTranscript(readme)).add(stopping);
+            script.add(sample.toString(), writingTranscript(sample)).add(stopping);
 
             script.run("bash");
 
             Path cluster = script.cluster();
             // A slow command adds lines of progress.
             assertThat(Files.readAllLines(cluster.resolve("transcript")))
-                    .containsSubsequence(readme.text().lines().toList());
+                    .containsSubsequence(sample.text().lines().toList());
             assertThat(cluster.resolve("n3/files/reports/2026/report.parquet"))
                     .hasSameBinaryContentAs(cluster.resolve("report.parquet"));
             assertThat(cluster.resolve("n3/files/notes/second.txt")).hasContent("a second file");
