@@ -1,6 +1,5 @@
 package example.search;
 
-import io.filereplication.Attributes;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FileReplication;
@@ -56,7 +55,7 @@ public final class RestoredIndexCheck {
             present.stream().filter(file -> !saved.contains(file)).forEach(file -> change.delete(file.path()));
             for (FileEntry file : saved) {
                 if (!present.contains(file)) {
-                    change.put(file.path(), backup.resolve(file.path().value()), Attributes.NONE);
+                    change.put(file.path(), backup.resolve(file.path().value()));
                 }
             }
             change.commit();

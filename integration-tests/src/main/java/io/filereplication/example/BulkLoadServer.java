@@ -1,6 +1,5 @@
 package io.filereplication.example;
 
-import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.StorageException;
@@ -83,7 +82,7 @@ final class BulkLoadServer implements AutoCloseable {
      */
     FilePath upload(Path source) throws IOException, StorageException, InterruptedException {
         FilePath path = FilePath.of("loads/" + UUID.randomUUID());
-        files.put(path, source, Attributes.NONE);
+        files.put(path, source);
         return path;
     }
 

@@ -81,7 +81,7 @@ final class Indexer implements Closeable {
             }
             for (FilePath path : needed) {
                 if (!replicated.containsKey(path) && !path.equals(MARKER)) {
-                    change.put(path, work.resolve(path.value()), Attributes.NONE);
+                    change.put(path, work.resolve(path.value()));
                 }
             }
             change.commit().forEach(file -> replicated.put(file.path(), file));

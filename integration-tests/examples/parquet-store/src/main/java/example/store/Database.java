@@ -1,6 +1,5 @@
 package example.store;
 
-import io.filereplication.Attributes;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -134,7 +133,7 @@ final class Database {
         void export(String sql, FileChange change, FilePath path) throws Exception {
             String rows = "SELECT * REPLACE (time::TIMESTAMP AS time) FROM (" + sql + ")";
             execute("COPY (" + rows + ") TO " + quote(temporary) + " (FORMAT parquet)");
-            change.put(path, temporary, Attributes.NONE);
+            change.put(path, temporary);
         }
 
         private void execute(String sql) throws SQLException {
