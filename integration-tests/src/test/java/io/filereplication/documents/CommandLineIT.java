@@ -13,8 +13,8 @@ import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Runs the shell blocks of docs/cli.md: starts a cluster, and puts, fetches and restores files. Also checks the
- * output that the page shows.
+ * Runs the shell blocks of docs/cli.md: starts a cluster, and puts, fetches and restores files. Also checks the output
+ * that the page shows.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc and GNU tools")
 class CommandLineIT {

@@ -85,6 +85,16 @@ class ReadmeTest {
                         || performance.contains(" " + ratio + " times as fast"));
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"README.md", "docs/operations.md"})
+    void theCostOfANodeIsThatOfPerformance(String page) throws Exception {
+        Matcher cost = Pattern.compile("(\\d+) threads and (\\d+ MiB)").matcher(Documents.read(page));
+
+        assertThat(cost.find()).isTrue();
+        assertThat(Documents.read("docs/performance.md"))
+                .contains("| threads | " + cost.group(1) + " |", "| resident memory | " + cost.group(2) + " |");
+    }
+
     @Test
     void theExamplesAndTheDocumentsImportOnlyTheApi() throws Exception {
         List<String> api =
