@@ -37,8 +37,10 @@ import org.slf4j.LoggerFactory;
  *   .filereplication/installing        its term and index, written before the snapshot is reported to Ratis
  *   sm/         moves to .filereplication/replaced/
  *   downloaded/ moves to sm/           the state machine loads it, and Ratis deletes its old log in the background
+ *   other-files.new/                   gets the files of replaced/ that belong to no snapshot
  *   installing  becomes installed
- *   replaced/   moves to discarded-N/  deleted in the background; files that belong to no snapshot move to other-files/
+ *   other-files.new/ replaces other-files/
+ *   replaced/   moves to discarded-N/  deleted in the background
  * </pre>
  *
  * <p>For a state machine with {@link SnapshotDirectories} of its own, the markers stay in the Raft directory, and the
@@ -73,6 +75,8 @@ final class Installation {
     private final Path markers;
     private final Path directory;
     private final Path downloaded;
+    private final Path gathered;
+    private final Path saved;
     private final Path installing;
     private final Path installed;
     private final NodeLog log;
@@ -86,6 +90,8 @@ final class Installation {
         this.directory = directories.own();
         this.downloaded = directories.downloaded();
         this.replaced = directory.resolve("replaced");
+        this.gathered = directory.resolve("other-files.new");
+        this.saved = directory.resolve("other-files");
         this.installing = markers.resolve(INSTALLING);
         this.installed = markers.resolve("installed");
         this.log = log;
@@ -273,7 +279,10 @@ final class Installation {
 
     /** The state machine has loaded the snapshot. The next one may be installed now. */
     void loaded() throws IOException {
-        saveOtherFiles();
+        gatherOtherFiles();
+        if (Files.exists(gathered)) { // also if a killed process has moved the files
+            DurableFiles.LOCAL.syncAll(gathered, directory);
+        }
         DurableFiles.LOCAL.move(installing, installed);
         discardReplaced();
     }
@@ -282,7 +291,7 @@ final class Installation {
      * Saves the replaced files whose names are unlike those of the new snapshot, until the next installation finds such
      * files. They do not go back to the state machine, because they may belong to its old state, like a journal.
      */
-    private void saveOtherFiles() throws IOException {
+    private void gatherOtherFiles() throws IOException {
         Set<String> patterns =
                 names(stateMachine).stream().map(Installation::pattern).collect(Collectors.toSet());
         List<String> others = names(replaced).stream()
@@ -292,9 +301,7 @@ final class Installation {
         if (others.isEmpty()) {
             return;
         }
-        Path saved = directory.resolve("other-files");
-        discard(saved);
-        Files.createDirectory(saved);
+        Files.createDirectories(gathered);
         log.warn(
                 LOG,
                 "a snapshot has replaced the directory {}, which also had {} other files or directories: {}. They are in {} now."
@@ -304,9 +311,8 @@ final class Installation {
                 others.subList(0, Math.min(others.size(), MAX_LOGGED_NAMES)),
                 saved);
         for (String name : others) {
-            Files.move(replaced.resolve(name), saved.resolve(name));
+            Files.move(replaced.resolve(name), gathered.resolve(name));
         }
-        DurableFiles.LOCAL.syncAll(saved, directory);
     }
 
     private static String pattern(String name) {
@@ -325,6 +331,10 @@ final class Installation {
      */
     void discardReplaced() throws IOException {
         if (!Files.exists(installing)) {
+            if (Files.exists(gathered)) { // needs no sync, because each start repeats it
+                discard(saved);
+                Files.move(gathered, saved, StandardCopyOption.ATOMIC_MOVE);
+            }
             discard(replaced);
             discard(downloaded);
         }

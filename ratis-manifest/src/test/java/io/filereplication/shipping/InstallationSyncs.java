@@ -74,12 +74,13 @@ public final class InstallationSyncs {
             trace.write(".filereplication/replaced/notes", "of the application");
             installation.begin(SNAPSHOT, MEMBERS);
             trace.of(installation::loaded).is("""
-                    mkdir .filereplication/other-files
-                    rename .filereplication/replaced/notes .filereplication/other-files/notes
-                    fsync .filereplication/other-files
+                    mkdir .filereplication/other-files.new
+                    rename .filereplication/replaced/notes .filereplication/other-files.new/notes
+                    fsync .filereplication/other-files.new
                     fsync .filereplication
                     rename .filereplication/installing .filereplication/installed
                     fsync .filereplication
+                    rename .filereplication/other-files.new .filereplication/other-files
                     rename .filereplication/replaced .filereplication/discarded-1
                     """);
         }

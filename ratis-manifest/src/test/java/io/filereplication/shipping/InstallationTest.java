@@ -153,6 +153,48 @@ class InstallationTest {
     }
 
     @Test
+    void killedAfterSomeOfTheOtherFilesWereSaved() throws IOException {
+        Path saved = directory.resolve("other-files");
+        write(saved, "of the previous installation");
+        Files.writeString(own.resolve("journal"), "moved before the kill");
+        Installation killed = installation();
+        killed.begin(SNAPSHOT, MEMBERS);
+        killed.exchange();
+        Path obstacle = Files.createDirectory(directory.resolve("installed"));
+        assertThatThrownBy(killed::loaded).isInstanceOf(IOException.class);
+        Files.delete(obstacle);
+        Files.writeString(killed.replaced.resolve("notes"), "not moved yet");
+
+        assertFinishes();
+
+        assertThat(Installation.names(saved)).containsExactlyInAnyOrder("journal", "notes");
+    }
+
+    @Test
+    void killedBeforeTheOtherFilesReplacedTheEarlierOnes() throws IOException {
+        write(directory.resolve("other-files"), "earlier");
+        write(directory.resolve("other-files.new"), "later");
+
+        installation().discardReplaced();
+
+        assertThat(directory.resolve("other-files/state")).hasContent("later");
+        assertThat(directory.resolve("other-files.new")).doesNotExist();
+    }
+
+    /** Release 0.9.0 moved the files directly to their final directory. */
+    @Test
+    void anOlderReleaseWasKilledAfterItHadSavedTheOtherFiles() throws IOException {
+        Installation killed = installation();
+        killed.begin(SNAPSHOT, MEMBERS);
+        killed.exchange();
+        write(directory.resolve("other-files"), "saved");
+
+        assertFinishes();
+
+        assertThat(directory.resolve("other-files/state")).hasContent("saved");
+    }
+
+    @Test
     void filesThatSomebodyElseMadeAreNotDeleted() throws IOException {
         Installation killed = installation();
         killed.begin(SNAPSHOT, MEMBERS);
