@@ -151,6 +151,16 @@ public interface Disk extends AutoCloseable {
         throw new StorageException(StorageException.Kind.NO_LINKS, this + " cannot create a view in " + directory);
     }
 
+    /**
+     * Resolves the symbolic links above a link or a view outside the root. Hold no lock meanwhile, because the path may
+     * lead to a mount that hangs.
+     *
+     * @throws StorageException if the directory above {@code target} is missing or on another file system
+     */
+    default Path resolveOutside(Path target) throws StorageException {
+        return target;
+    }
+
     /** Renames a file atomically. Replaces a file that already has the new name. */
     void rename(String name, String other) throws StorageException;
 

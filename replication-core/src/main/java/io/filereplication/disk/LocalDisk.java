@@ -637,6 +637,26 @@ public final class LocalDisk implements Disk {
     }
 
     @Override
+    public Path resolveOutside(Path target) throws StorageException {
+        Path absolute = target.toAbsolutePath();
+        Path above = Objects.requireNonNullElse(absolute.getParent(), absolute);
+        try {
+            Path real = above.toRealPath();
+            BasicFileAttributes seen = Files.readAttributes(real, BasicFileAttributes.class);
+            if (seen.isDirectory() && FileIdentity.of(real, seen).device() != identity.device()) {
+                throw noLinks(absolute, new IOException(real + " is on another file system"));
+            }
+            return real.resolve(Objects.requireNonNullElse(absolute.getFileName(), real));
+        } catch (NoSuchFileException e) {
+            throw new StorageException(above + " does not exist: create this directory first", e);
+        } catch (IOException e) {
+            throw new StorageException(
+                    "Cannot create " + absolute + ": " + reason(e) + ". The node's user must be able to write there",
+                    e);
+        }
+    }
+
+    @Override
     public void show(Map<String, String> links, Path directory, Set<String> created) throws StorageException {
         Path target = directory.toAbsolutePath().normalize();
         boolean made = !created.add("");

@@ -18,6 +18,7 @@ import io.filereplication.disk.Names;
 import io.filereplication.disk.OpenBytes;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.disk.PartialFiles;
+import io.filereplication.disk.Trees;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.time.Scheduler;
@@ -715,6 +716,11 @@ public final class Store implements LocalFiles {
             Set<PublishedFile> overwritten,
             Predicate<PublishedFile> checkAfterLink)
             throws StorageException {
+        if (files.isEmpty()) { // may be on any file system, so it must not take the lock
+            disk.show(Map.of(), directory, created);
+            return Optional.empty();
+        }
+        Path view = resolveView(directory, created);
         List<PublishedFile> publishedSources = new ArrayList<>();
         List<Kept> keptSources = new ArrayList<>();
         switching.lock();
@@ -741,7 +747,7 @@ public final class Store implements LocalFiles {
                 }
                 links.put(file.path().value(), source);
             }
-            disk.show(links, directory, created);
+            disk.show(links, view, created);
             return publishedSources.stream()
                     .filter(checkAfterLink.negate())
                     .findFirst()
@@ -752,6 +758,17 @@ public final class Store implements LocalFiles {
         }
     }
 
+    private Path resolveView(Path directory, Set<String> created) throws StorageException {
+        try {
+            return disk.resolveOutside(directory.normalize());
+        } catch (StorageException e) {
+            if (!created.isEmpty()) {
+                Trees.deleteUnfinishedView(directory);
+            }
+            throw e;
+        }
+    }
+
     @Override
     public boolean linkFile(FileEntry file, Path target) throws StorageException {
         for (int attempt = 0; attempt < MAX_LINK_ATTEMPTS; attempt++) {
@@ -759,8 +776,9 @@ public final class Store implements LocalFiles {
                 if (opened == null) {
                     return false;
                 }
+                Path resolved = disk.resolveOutside(target);
                 // The lock prevents the link from showing a newer version of the path, even for a moment.
-                if (parts.betweenSwitches(() -> opened.in().link(target))) {
+                if (parts.betweenSwitches(() -> opened.in().link(resolved))) {
                     return true;
                 }
             }
