@@ -44,7 +44,7 @@ final class Link {
     static final int STABLE_ROUNDS = 3;
     /** The same for a report while files fill this node's link, on which TCP can starve a connection for long. */
     private static final int STABLE_ROUNDS_OF_FULL_LINK = 60;
-    /** After a pause of this process, the members get this many further rounds to connect to it again. */
+    /** After a start, an outage or a pause of this process, a member gets this many further rounds to connect. */
     private static final int RECONNECT_ROUNDS = 12;
 
     private static final int DOUBTFUL_ENTRIES_ROUNDS = 3;
@@ -141,6 +141,8 @@ final class Link {
     private @Nullable String failedLookup;
     private @Nullable ReachReport report;
     private int obstacleRounds;
+    /** True from the member's first reply after a start or an outage, until it reports that it reaches this node. */
+    private boolean isConnecting;
 
     private boolean entriesWait;
     private long confirmed = NO_INDEX;
@@ -181,11 +183,18 @@ final class Link {
                 isOnlyHeard ? State.DOUBTFUL : raft.state(),
                 data.state(),
                 isBlocked ? State.BLOCKED : stalledRounds >= DOUBTFUL_ENTRIES_ROUNDS ? State.DOUBTFUL : State.OPEN,
-                obstacleRounds >= (isLinkFull ? STABLE_ROUNDS_OF_FULL_LINK : STABLE_ROUNDS) ? obstacle() : null,
+                stableObstacle(isLinkFull),
                 report,
                 isBlocked || (report != null && report.entriesBlocked().contains(self)),
                 // The pauses double, so that a handshake or a snapshot on a slow link gets its time.
                 connectionRounds == 1 || (connectionRounds >= 8 && Integer.bitCount(connectionRounds) == 1));
+    }
+
+    private @Nullable Obstacle stableObstacle(boolean isLinkFull) {
+        Obstacle obstacle = obstacle();
+        // A busy processor delays the first handshake on the Raft port. The data port's probe needs only the kernel.
+        int grace = isConnecting && obstacle != null && !obstacle.isDataPort() ? RECONNECT_ROUNDS : 0;
+        return obstacleRounds >= (isLinkFull ? STABLE_ROUNDS_OF_FULL_LINK : STABLE_ROUNDS + grace) ? obstacle : null;
     }
 
     /** Returns null if the Raft port is silent, because the member may simply be down. */
@@ -291,6 +300,9 @@ final class Link {
     }
 
     synchronized void onReport(@Nullable ReachReport latest) {
+        boolean isFirst = !raft.hasResponded() || raft.state() == State.BLOCKED;
+        isConnecting =
+                (isFirst || isConnecting) && latest != null && !latest.reached().contains(self);
         raft = new Port(true, 0);
         report = latest;
         silentRounds = -1;

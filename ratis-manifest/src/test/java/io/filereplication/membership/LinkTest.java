@@ -46,6 +46,8 @@ final class LinkTest {
         DATA,
         /** The member's report says that it cannot connect to this node's Raft port. */
         INBOUND,
+        /** The report says neither that, nor that the member reaches this node. */
+        UNDECIDED,
         /** The follower replies to a heartbeat. */
         BEAT,
         /** Its last reply is older than the round, but within the minimum election timeout. */
@@ -109,7 +111,7 @@ final class LinkTest {
         link.countPortRound(facts.contains(Fact.RESUMED));
         for (Fact fact : facts) {
             switch (fact) {
-                case RAFT -> link.onReport(report(facts.contains(Fact.INBOUND) ? Set.of(SELF) : Set.of()));
+                case RAFT -> link.onReport(report(facts));
                 case DATA -> link.onDataPortProbeEnd(null);
                 case PASSES -> endProbe(null);
                 case REJECTED -> endProbe(new RaftException("the server is starting"));
@@ -128,8 +130,10 @@ final class LinkTest {
         }
     }
 
-    private static ReachReport report(Set<NodeId> raftBlocked) {
-        return new ReachReport(MEMBER, true, true, 1, Set.of(), raftBlocked, Set.of(), Set.of(), Map.of());
+    private static ReachReport report(List<Fact> facts) {
+        Set<NodeId> raftBlocked = facts.contains(Fact.INBOUND) ? Set.of(SELF) : Set.of();
+        Set<NodeId> reached = raftBlocked.isEmpty() && !facts.contains(Fact.UNDECIDED) ? Set.of(SELF) : Set.of();
+        return new ReachReport(MEMBER, true, true, 1, reached, raftBlocked, Set.of(), Set.of(), Map.of());
     }
 
     private static Backlog backlog(List<Fact> facts) {
@@ -170,8 +174,13 @@ final class LinkTest {
             data port, not yet stable  | 1 RAFT DATA; 5 RAFT            | OPEN     | BLOCKED  |
             data port                  | 1 RAFT DATA; 6 RAFT            | OPEN     | BLOCKED  | this node cannot connect to the data port of it
             repaired                   | 9 RAFT; 1 RAFT DATA            | OPEN     | OPEN     |
-            inbound, not yet stable    | 3 RAFT DATA INBOUND            | OPEN     | OPEN     |
-            inbound                    | 4 RAFT DATA INBOUND            | OPEN     | OPEN     | it cannot connect to the Raft port of this node
+            inbound, not yet stable    | 1 RAFT DATA; 3 RAFT DATA INBOUND | OPEN   | OPEN     |
+            inbound                    | 1 RAFT DATA; 4 RAFT DATA INBOUND | OPEN   | OPEN     | it cannot connect to the Raft port of this node
+            slow start of this node    | 15 RAFT DATA INBOUND           | OPEN     | OPEN     |
+            slow restart of the member | 1 RAFT DATA; 9; 3 RAFT DATA UNDECIDED; 15 RAFT DATA INBOUND | OPEN | OPEN |
+            blocked after a slow start | 5 RAFT DATA INBOUND; 1 RAFT DATA; 4 RAFT DATA INBOUND | OPEN | OPEN | it cannot connect to the Raft port of this node
+            data port, from the start  | 6 RAFT UNDECIDED               | OPEN     | BLOCKED  | this node cannot connect to the data port of it
+            inbound, from the start    | 16 RAFT DATA INBOUND           | OPEN     | OPEN     | it cannot connect to the Raft port of this node
             after a pause              | 1 RAFT DATA; 1 RAFT DATA RESUMED; 14 RAFT DATA INBOUND | OPEN | OPEN |
             long after a pause         | 1 RAFT DATA; 1 RAFT DATA RESUMED; 15 RAFT DATA INBOUND | OPEN | OPEN | it cannot connect to the Raft port of this node
             a pause hides no report    | 9 RAFT; 1 RAFT RESUMED         | OPEN     | BLOCKED  | this node cannot connect to the data port of it
