@@ -192,6 +192,7 @@ public final class PrivateAccess {
     static final PrivateAccess REMOVED_LEADER = onLeader(
             "a leader that has removed itself may hang while it closes its group",
             "transfer the leadership before you remove the leader",
+            field("LeaderStateImpl$EventProcessor", "this$0", Object.class),
             method("LeaderStateImpl", "checkAndUpdateConfiguration", void.class),
             method("util.ConcurrentUtils", "shutdownAndWait", void.class, ExecutorService.class));
 
@@ -384,7 +385,10 @@ public final class PrivateAccess {
 
     /** Returns none unless this server leads. */
     List<LogAppender> appenders(RaftServer.Division division) throws ReflectiveOperationException {
-        Object leader = leaderState(division);
+        return appendersOf(leaderState(division));
+    }
+
+    List<LogAppender> appendersOf(@Nullable Object leader) throws ReflectiveOperationException {
         Stream<?> all = leader == null ? Stream.empty() : (Stream<?>) call(leader, "getLogAppenders");
         return all.map(LogAppender.class::cast).toList();
     }

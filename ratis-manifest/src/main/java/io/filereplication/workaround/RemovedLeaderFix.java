@@ -1,10 +1,8 @@
 package io.filereplication.workaround;
 
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.server.leader.LogAppender;
 import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 
@@ -24,8 +22,6 @@ import org.jspecify.annotations.Nullable;
 public final class RemovedLeaderFix {
     /** The server forgets a group before its removal waits for the close. */
     private volatile RaftServer.@Nullable Division watched;
-    /** The group forgets its appenders before it waits for them. */
-    private volatile List<LogAppender> appenders = List.of();
 
     /** Call this about once a second, with null if the server lacks the group. Never blocks. */
     public void apply(RaftServer.@Nullable Division served) {
@@ -35,16 +31,14 @@ public final class RemovedLeaderFix {
             return;
         }
         PrivateAccess.REMOVED_LEADER.use(division, ratis -> {
-            List<LogAppender> present = ratis.appenders(division);
             if (division.getInfo().getLifeCycleState() == LifeCycle.State.CLOSING) {
-                releaseClose(division);
-            } else {
-                appenders = present;
+                releaseClose(division, ratis);
             }
         });
     }
 
-    private void releaseClose(RaftServer.Division division) {
+    private static void releaseClose(RaftServer.Division division, PrivateAccess ratis)
+            throws ReflectiveOperationException {
         Thread[] threads = new Thread[division.getThreadGroup().activeCount()];
         int count = division.getThreadGroup().enumerate(threads);
         for (int i = 0; i < count; i++) {
@@ -54,7 +48,10 @@ public final class RemovedLeaderFix {
             if (step != null && isFrameOf("shutdownAndWait", step)) {
                 threads[i].interrupt();
             } else if (step != null && step.getClassName().equals(CompletableFuture.class.getName())) {
-                appenders.forEach(appender -> appender.stopAsync().complete(null));
+                // The group has already forgotten its leader state, but this thread is of an inner class of that state.
+                Object leader = ratis.call(threads[i], "this$0");
+                ratis.appendersOf(leader)
+                        .forEach(appender -> appender.stopAsync().complete(null));
             }
         }
     }
