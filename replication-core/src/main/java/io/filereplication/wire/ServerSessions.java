@@ -124,7 +124,8 @@ public final class ServerSessions {
         if (!genuine) {
             throw WireException.forged(
                     ProofFailure.HELLO_TAG,
-                    "The tag of a hello is wrong: the sender may have another secret, cluster name or group");
+                    "The tag of a hello is wrong: the sender may have another secret, cluster name or group,"
+                            + " or may expect another node at this address");
         }
         byte[] nonce = new byte[Protocol.NONCE_BYTES];
         random.nextBytes(nonce);
