@@ -1,5 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 https://maven.apache.org/xsd/maven-4.0.0.xsd">
+<project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 https://maven.apache.org/xsd/maven-4.0.0.xsd"
+         child.project.url.inherit.append.path="false">
   <modelVersion>4.0.0</modelVersion>
 
   <groupId>io.filereplication</groupId>
@@ -8,6 +9,7 @@
   <packaging>pom</packaging>
   <name>File replication</name>
   <description>Replicates files between the members of an Apache Ratis cluster that share no storage.</description>
+  <url>${publish.url}</url>
 
   <licenses>
     <license>
@@ -16,6 +18,20 @@
       <distribution>repo</distribution>
     </license>
   </licenses>
+
+  <developers>
+    <developer>
+      <name>${publish.maintainer}</name>
+      <email>${publish.email}</email>
+    </developer>
+  </developers>
+
+  <!-- Without these attributes and that of the project, each module would append its name to the addresses. -->
+  <scm child.scm.connection.inherit.append.path="false" child.scm.developerConnection.inherit.append.path="false" child.scm.url.inherit.append.path="false">
+    <connection>scm:git:${publish.source}</connection>
+    <developerConnection>scm:git:${publish.source}</developerConnection>
+    <url>${publish.source}</url>
+  </scm>
 
   <modules>
     <module>replication-core</module>
@@ -29,6 +45,13 @@
     <!-- A fixed time for all archive entries makes builds reproducible. -->
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <maven.compiler.release>17</maven.compiler.release>
+
+    <!-- The project's owner sets these for the profile "publish". docs/internals/releases.md explains them. -->
+    <publish.url />
+    <publish.source />
+    <publish.maintainer />
+    <publish.email />
+    <publish.security />
 
     <!-- run time -->
     <bouncycastle.version>1.86</bouncycastle.version>
@@ -72,6 +95,7 @@
     <maven-compiler-plugin.version>3.16.0</maven-compiler-plugin.version>
     <maven-deploy-plugin.version>3.2.0</maven-deploy-plugin.version>
     <maven-enforcer-plugin.version>3.7.0</maven-enforcer-plugin.version>
+    <maven-gpg-plugin.version>3.2.8</maven-gpg-plugin.version>
     <maven-install-plugin.version>3.2.0</maven-install-plugin.version>
     <maven-jar-plugin.version>3.5.1</maven-jar-plugin.version>
     <maven-javadoc-plugin.version>3.12.0</maven-javadoc-plugin.version>
@@ -79,7 +103,10 @@
     <maven-site-plugin.version>3.22.0</maven-site-plugin.version>
     <maven-source-plugin.version>3.4.0</maven-source-plugin.version>
     <maven-surefire.version>3.6.1</maven-surefire.version>
+    <cyclonedx-maven-plugin.version>2.9.3</cyclonedx-maven-plugin.version>
     <exec-maven-plugin.version>3.6.4</exec-maven-plugin.version>
+    <!-- Newer releases do not run on Maven 3.8. -->
+    <flatten-maven-plugin.version>1.8.0</flatten-maven-plugin.version>
     <japicmp-maven-plugin.version>0.27.0</japicmp-maven-plugin.version>
     <jacoco-maven-plugin.version>0.8.15</jacoco-maven-plugin.version>
     <protobuf-maven-plugin.version>3.10.3</protobuf-maven-plugin.version>
@@ -501,6 +528,18 @@
                 <version>${project.version}</version>
               </additionalDependency>
             </additionalDependencies>
+            <doctitle>File replication ${project.version}</doctitle>
+            <windowtitle>File replication ${project.version}</windowtitle>
+            <groups>
+              <group>
+                <title>Start here</title>
+                <packages>io.filereplication:io.filereplication.client:io.filereplication.plugin</packages>
+              </group>
+              <group>
+                <title>Advanced</title>
+                <packages>io.filereplication.*</packages>
+              </group>
+            </groups>
             <detectOfflineLinks>false</detectOfflineLinks>
             <notimestamp>true</notimestamp>
             <quiet>true</quiet>
@@ -988,6 +1027,123 @@
                 <release>true</release>
               </systemPropertyVariables>
             </configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
+      <!-- Prepares and signs the files for Maven Central, which integration-tests then packs. It uploads nothing. docs/internals/releases.md has the command. -->
+      <id>publish</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-enforcer-plugin</artifactId>
+            <executions>
+              <execution>
+                <!-- Maven prints the id with a failure. -->
+                <id>publish-see-releases.md</id>
+                <inherited>false</inherited>
+                <goals>
+                  <goal>enforce</goal>
+                </goals>
+                <configuration>
+                  <!-- The profile "library" skips the other rules. -->
+                  <skip>false</skip>
+                  <rules>
+                    <requireActiveProfile>
+                      <profiles>release</profiles>
+                      <message>A bundle needs sources and Javadoc. Use -Plibrary,release,publish.</message>
+                    </requireActiveProfile>
+                    <requireProperty>
+                      <property>publish.url</property>
+                      <regex>https://\S+</regex>
+                      <regexMessage>Set publish.url to the project's home page (https://...).</regexMessage>
+                    </requireProperty>
+                    <requireProperty>
+                      <property>publish.source</property>
+                      <regex>https://\S+</regex>
+                      <regexMessage>Set publish.source to the public Git repository (https://...).</regexMessage>
+                    </requireProperty>
+                    <requireProperty>
+                      <property>publish.maintainer</property>
+                      <regex>\S.*</regex>
+                      <regexMessage>Set publish.maintainer to the maintainer's name.</regexMessage>
+                    </requireProperty>
+                    <requireProperty>
+                      <property>publish.email</property>
+                      <regex>\S+@\S+</regex>
+                      <regexMessage>Set publish.email to the maintainer's email address.</regexMessage>
+                    </requireProperty>
+                    <requireProperty>
+                      <property>publish.security</property>
+                      <regex>https://\S+|mailto:\S+@\S+</regex>
+                      <regexMessage>Set publish.security to the address for reports of vulnerabilities (mailto:... or https://...).</regexMessage>
+                    </requireProperty>
+                  </rules>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.codehaus.mojo</groupId>
+            <artifactId>flatten-maven-plugin</artifactId>
+            <version>${flatten-maven-plugin.version}</version>
+            <executions>
+              <execution>
+                <id>flatten</id>
+                <phase>prepare-package</phase>
+                <goals>
+                  <goal>flatten</goal>
+                </goals>
+                <configuration>
+                  <flattenMode>ossrh</flattenMode>
+                  <pomElements>
+                    <profiles>remove</profiles>
+                    <repositories>remove</repositories>
+                  </pomElements>
+                  <outputDirectory>${project.build.directory}</outputDirectory>
+                  <!-- Flattens the parent too. -->
+                  <updatePomFile>true</updatePomFile>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.cyclonedx</groupId>
+            <artifactId>cyclonedx-maven-plugin</artifactId>
+            <version>${cyclonedx-maven-plugin.version}</version>
+            <executions>
+              <execution>
+                <id>sbom</id>
+                <goals>
+                  <goal>makeBom</goal>
+                </goals>
+                <configuration>
+                  <outputFormat>json</outputFormat>
+                  <outputName>${project.build.finalName}-cyclonedx</outputName>
+                  <externalReferences>
+                    <externalReference>
+                      <type>security-contact</type>
+                      <url>${publish.security}</url>
+                    </externalReference>
+                  </externalReferences>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-gpg-plugin</artifactId>
+            <version>${maven-gpg-plugin.version}</version>
+            <executions>
+              <execution>
+                <id>sign</id>
+                <goals>
+                  <goal>sign</goal>
+                </goals>
+              </execution>
+            </executions>
           </plugin>
         </plugins>
       </build>

@@ -193,6 +193,87 @@
       </properties>
     </profile>
     <profile>
+      <!-- This module is not published. It is built last, so it packs the signed files of the others in the layout of a Maven repository. -->
+      <id>publish</id>
+      <properties>
+        <cyclonedx.skip>true</cyclonedx.skip>
+        <flatten.skip>true</flatten.skip>
+        <gpg.skip>true</gpg.skip>
+      </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-antrun-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>relocate-protobuf</id>
+                <phase>none</phase>
+              </execution>
+              <execution>
+                <id>bundle</id>
+                <phase>verify</phase>
+                <goals>
+                  <goal>run</goal>
+                </goals>
+                <configuration>
+                  <target>
+                    <property name="bundle.files" location="${project.build.directory}/bundle" />
+                    <property name="bundle.zip" location="../target/file-replication-${project.version}-bundle.zip" />
+                    <loadresource property="bundle.group">
+                      <string value="${project.groupId}" />
+                      <filterchain>
+                        <replacestring from="." to="/" />
+                      </filterchain>
+                    </loadresource>
+                    <!-- Fails if the file or its signature is missing. -->
+                    <macrodef name="add-file">
+                      <attribute name="artifact" />
+                      <attribute name="suffix" />
+                      <attribute name="module" default="@{artifact}" />
+                      <attribute name="name" default="@{artifact}-${project.version}@{suffix}" />
+                      <sequential>
+                        <copy todir="${bundle.files}/${bundle.group}/@{artifact}/${project.version}">
+                          <filelist dir="../@{module}/target" files="@{name},@{name}.asc" />
+                        </copy>
+                      </sequential>
+                    </macrodef>
+                    <macrodef name="add-library">
+                      <attribute name="artifact" />
+                      <sequential>
+                        <add-file artifact="@{artifact}" suffix=".pom" />
+                        <add-file artifact="@{artifact}" suffix=".jar" />
+                        <add-file artifact="@{artifact}" suffix="-sources.jar" />
+                        <add-file artifact="@{artifact}" suffix="-javadoc.jar" />
+                        <add-file artifact="@{artifact}" suffix="-cyclonedx.json" />
+                      </sequential>
+                    </macrodef>
+
+                    <delete dir="${bundle.files}" />
+                    <delete file="${bundle.zip}" />
+                    <add-file artifact="${project.parent.artifactId}" suffix=".pom" module="." />
+                    <add-library artifact="replication-core" />
+                    <add-library artifact="ratis-manifest" />
+                    <fileset id="signed" dir="${bundle.files}" includes="**/*.pom,**/*.jar,**/*.json" />
+                    <checksum algorithm="MD5" fileext=".md5">
+                      <fileset refid="signed" />
+                    </checksum>
+                    <checksum algorithm="SHA-1" fileext=".sha1">
+                      <fileset refid="signed" />
+                    </checksum>
+                    <checksum algorithm="SHA-256" fileext=".sha256">
+                      <fileset refid="signed" />
+                    </checksum>
+                    <zip destfile="${bundle.zip}" basedir="${bundle.files}" filesonly="true" />
+                  </target>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
       <!-- This module is built last, so it reports which code of the two libraries the tests of all modules have run. -->
       <id>coverage</id>
       <build>

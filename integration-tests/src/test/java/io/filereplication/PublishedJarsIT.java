@@ -101,9 +101,33 @@ class PublishedJarsIT {
 
     @Test
     @EnabledIfSystemProperty(named = "release", matches = "true")
-    void theFirstPageOfTheJavadocLeadsFromTheBuilderToTheFiles() throws Exception {
+    void theFirstPageOfTheJavadocLeadsFromTheNodeAndTheServerToTheFiles() throws Exception {
         assertThat(javadocPages("ratis-manifest").get("index.html"))
-                .containsSubsequence("plugin/FileReplicationServer.html#newBuilder()", "/FileReplication.html");
+                .containsSubsequence(
+                        "plugin/FileReplicationNode.html",
+                        "plugin/FileReplicationServer.html#newBuilder()",
+                        "/FileReplication.html");
+    }
+
+    @Test
+    @EnabledIfSystemProperty(named = "release", matches = "true")
+    void theJavadocSeparatesThePackagesToStartWithFromTheAdvancedOnes() throws Exception {
+        String page = javadocPages("ratis-manifest").get("index.html");
+
+        assertThat(page)
+                .containsSubsequence(">Start here</button>", ">Advanced</button>")
+                .doesNotContain("Other Packages");
+        assertThat(packagesOfTab(page, 1))
+                .containsExactly("io.filereplication", "io.filereplication.client", "io.filereplication.plugin");
+        assertThat(packagesOfTab(page, 2)).contains("io.filereplication.pull");
+    }
+
+    private static List<String> packagesOfTab(String page, int tab) {
+        return Pattern.compile("all-packages-table-tab" + tab + "[^>]*><a [^>]*>([.\\w]+)</a>")
+                .matcher(page)
+                .results()
+                .map(row -> row.group(1))
+                .toList();
     }
 
     private static Map<String, String> javadocPages(String module) throws IOException {
