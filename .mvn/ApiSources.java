@@ -65,14 +65,15 @@ final class ApiSources {
     }
 
     private static String hideInternals(String source) {
-        // Javadoc uses the last comment before a declaration.
-        String result = INTERNAL_MEMBER.matcher(source).replaceAll("/** @hidden */\n$0");
+        // Components are removed first, because their lines look like annotations of the record's first member.
+        String result = source;
         for (MatchResult component :
                 INTERNAL_COMPONENT.matcher(source).results().toList()) {
             result = result.replace(component.group(), "")
                     .replaceFirst(" \\* @param " + component.group(1) + " .*\n( \\*  .*\n)*", "");
         }
-        return result;
+        // Javadoc uses the last comment before a declaration.
+        return INTERNAL_MEMBER.matcher(result).replaceAll("/** @hidden */\n$0");
     }
 
     /** Javadoc cannot show a nested type without the outer one, so this reduces the outer type to a shell. */
