@@ -162,8 +162,8 @@ final class Journal implements AutoCloseable {
     /** Number of paths removed since the checkpoint. Replaying each removal at the next start takes heap. */
     private long takenPaths;
     /**
-     * True if the journal must be rewritten before the next append, because the last record's fsync failed or the
-     * record was revoked.
+     * True if the journal must be rewritten before the next append, because the last record's fsync failed, the record
+     * was revoked, or a failed compaction may have left a newer journal.
      */
     private boolean needsRewrite;
 
@@ -729,12 +729,13 @@ final class Journal implements AutoCloseable {
     }
 
     private void renewIfDue() throws StorageException {
-        if (needsRewrite) {
-            renew();
-        } else if (end > renewAt || takenPaths > Math.max(RENEW_PATHS, published.size())) {
+        if (needsRewrite || end > renewAt || takenPaths > Math.max(RENEW_PATHS, published.size())) {
             try {
                 renew();
             } catch (StorageException e) {
+                if (needsRewrite) {
+                    throw e;
+                }
                 renewAt = end + RENEW_BYTES;
                 takenPaths = 0;
                 log.failure(LOG, "cannot write a new journal; the old journal stays in use", e);
@@ -857,7 +858,14 @@ final class Journal implements AutoCloseable {
             disk.sync(Names.OWN);
         } catch (StorageException e) {
             next.close();
-            disk.deleteAfter(e, name);
+            try {
+                // A start prefers the new journal if it is complete, and would miss later records in the old one.
+                disk.delete(name);
+                disk.sync(Names.OWN);
+            } catch (StorageException notDeleted) {
+                needsRewrite = true;
+                e.addSuppressed(notDeleted);
+            }
             throw e;
         }
         close();

@@ -33,9 +33,14 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.UUID;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import java.util.zip.CRC32C;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Format of the journal, torn records, and the replacement of an old journal by a new one. */
 final class JournalTest {
@@ -270,11 +275,7 @@ final class JournalTest {
 
     /** Appends a record with this payload, and returns the content of the journal. */
     private byte[] append(byte[] payload) throws StorageException {
-        byte[] bytes = Objects.requireNonNull(disk.bytes(journalName()));
-        int end = bytes.length;
-        while (bytes[end - 1] == 0) {
-            end--;
-        }
+        int end = usedBytes(journalName());
         CRC32C crc = new CRC32C();
         crc.update(payload);
         ByteBuffer frame = ByteBuffer.allocate(8 + payload.length)
@@ -371,5 +372,294 @@ final class JournalTest {
         }
         assertThat(journal.published()).isEmpty();
         journal.close();
+    }
+
+    /** Returns the length of a file without the zeros at its end. */
+    private int usedBytes(String name) {
+        byte[] bytes = Objects.requireNonNull(disk.bytes(name));
+        int end = bytes.length;
+        while (bytes[end - 1] == 0) {
+            end--;
+        }
+        return end;
+    }
+
+    private Journal openAfterPowerLoss() throws StorageException {
+        disk = disk.losePower();
+        return open();
+    }
+
+    private static void remove(Journal journal, long index, PublishedFile... files) throws StorageException {
+        List<FilePath> paths = Stream.of(files).map(PublishedFile::path).toList();
+        change(journal, JournalRecord.ofSwitch(1_000 + index, index, List.of(), paths));
+    }
+
+    /** The ways in which a crash can damage the last write. */
+    enum Tear {
+        ZEROS,
+        CUT_IN_THE_FRAME,
+        CUT_IN_THE_PAYLOAD,
+        WRONG_BYTE
+    }
+
+    private void tear(String name, int recordOffset, Tear tear) throws StorageException {
+        int end = usedBytes(name);
+        try (Disk.Writer out = disk.write(name)) {
+            switch (tear) {
+                case ZEROS -> out.write(ByteBuffer.allocate(end - recordOffset), recordOffset);
+                case CUT_IN_THE_FRAME -> out.truncate(recordOffset + 1L);
+                case CUT_IN_THE_PAYLOAD -> out.truncate(end - 1L);
+                case WRONG_BYTE -> disk.rot(name, end - 1);
+            }
+        }
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void aNewJournalWithATornCheckpointDoesNotReplaceTheOldOne(Tear tear) throws Exception {
+        Journal journal = open();
+        publish(journal, 1, file("a", 1));
+        disk.failWhen(Kind.FAILED, step -> step.startsWith("delete"));
+        assertThatThrownBy(journal::renew).isInstanceOf(StorageException.class);
+        disk = disk.kill();
+        int headerBytes = 32;
+        tear(Names.OWN + "/journal-2", headerBytes, tear);
+
+        assertThat(files(open())).isEqualTo("a:1");
+    }
+
+    /** The first start may crash before it has repeated the renames of these switches. */
+    @ParameterizedTest
+    @EnumSource
+    void theSwitchesBeforeATornRecordCanStillBeFinishedByTheSecondStart(Tear tear) throws Exception {
+        Journal journal = open();
+        publish(journal, 1, file("a", 1));
+        journal.note(Map.of(Note.SCRUB, "ends without a zero"), 1, 1);
+        int offset = usedBytes(journalName());
+        publish(journal, 2, file("b", 2));
+        tear(journalName(), offset, tear);
+        open().close();
+
+        assertThat(openAfterPowerLoss().takeFormer()).containsOnlyKeys(FilePath.of("a"));
+    }
+
+    @Test
+    void aRecordThatIsLargerThanTheReadBufferIsNotMistakenForATornOne() throws Exception {
+        publish(open(), 1, thousandFiles());
+
+        assertThat(openAfterPowerLoss().published()).hasSize(1_000);
+    }
+
+    private static PublishedFile[] thousandFiles() {
+        return IntStream.range(0, 1_000).mapToObj(i -> file("f" + i, 1)).toArray(PublishedFile[]::new);
+    }
+
+    @Test
+    void aCheckpointOfSeveralRecordsHasAllFiles() throws Exception {
+        Journal journal = open();
+        publish(journal, 1, thousandFiles());
+        publish(journal, 2, file("a", 2));
+
+        journal.renew();
+
+        assertThat(openAfterPowerLoss().published()).hasSize(1_001);
+    }
+
+    @Test
+    void theReadableDeletionsOfADamagedCheckpointSurviveTheNextStart() throws Exception {
+        Journal journal = open();
+        publish(journal, 1, thousandFiles());
+        remove(journal, 2, thousandFiles());
+        openAfterPowerLoss().renew();
+        disk.settle();
+        disk.rot(journalName(), usedBytes(journalName()) - 1);
+        open().close();
+
+        assertThat(openAfterPowerLoss().takeRemoved(Stream::of)).hasSize(1_000);
+    }
+
+    @Test
+    void aRecordBehindADamagedOneDoesNotReturnWhenANewRecordFillsTheGap() throws Exception {
+        Journal journal = open();
+        publish(journal, 1, file("a", 1));
+        journal.note(Map.of(Note.SCRUB, "1"), 1, 1);
+        int inNote = usedBytes(journalName()) - 1;
+        remove(journal, 2, file("a", 1));
+        disk.rot(journalName(), inNote);
+
+        open().note(Map.of(Note.SCRUB, "2"), 1, 1);
+
+        assertThat(files(openAfterPowerLoss())).isEqualTo("a:1");
+    }
+
+    /** The start finishes the record's switch, without appending anything. */
+    @Test
+    void aRecordThatAStartHasReadIsDurable() throws Exception {
+        Journal journal = open();
+        disk.failWhen(Kind.FAILED, step -> step.startsWith("sync"));
+        assertThatThrownBy(() -> publish(journal, 1, file("a", 1))).isInstanceOf(StorageException.class);
+        disk = disk.kill();
+
+        assertThat(files(open())).isEqualTo("a:1");
+        assertThat(files(openAfterPowerLoss())).isEqualTo("a:1");
+    }
+
+    @Test
+    void aStartFinishesACompactionThatWasKilledBeforeItsLastFsync() throws Exception {
+        Journal journal = open();
+        disk.failWhen(Kind.FAILED, step -> step.equals("sync " + Names.OWN) || step.startsWith("delete"));
+        assertThatThrownBy(journal::renew).isInstanceOf(StorageException.class);
+        disk = disk.kill();
+
+        publish(open(), 1, file("a", 1));
+
+        assertThat(disk.list(Names.OWN)).containsExactly("journal-2");
+        assertThat(files(openAfterPowerLoss())).isEqualTo("a:1");
+    }
+
+    /** A start prefers the newest complete journal, so a failed compaction must not leave one behind. */
+    @ParameterizedTest
+    @ValueSource(strings = {"sync .*-2", "sync .filereplication", "(sync|delete) .*-2"})
+    void aFailedCompactionHidesNoLaterRecord(String failingSteps) throws Exception {
+        Journal journal = open();
+        disk.failWhen(Kind.FAILED, step -> step.matches(failingSteps));
+        assertThatThrownBy(journal::renew).isInstanceOf(StorageException.class);
+        disk.failWhen(Kind.FAILED, step -> false);
+
+        publish(journal, 1, file("a", 1));
+
+        for (MemoryDisk crashed : disk.powerLosses(MemoryDisk.Loss.IN_ORDER)) {
+            disk = crashed;
+            assertThat(files(open())).isEqualTo("a:1");
+        }
+    }
+
+    @Test
+    void noRecordIsAcceptedIfTheCompactionBeforeItLeavesANewerJournalBehind() throws Exception {
+        Journal journal = open();
+        failToForgetRemoved(journal);
+        disk.failWhen(Kind.FAILED, step -> step.matches("(sync|delete) .*-2"));
+
+        assertThatThrownBy(() -> publish(journal, 3, file("a", 1))).isInstanceOf(StorageException.class);
+    }
+
+    /** Afterwards, a compaction is due. */
+    private void failToForgetRemoved(Journal journal) {
+        disk.failWhen(Kind.NO_ROOM, step -> step.startsWith("create"));
+        assertThatThrownBy(() -> journal.forgetRemoved(1, 2)).isInstanceOf(StorageException.class);
+    }
+
+    @Test
+    void aDiscardedFileStaysDiscardedEvenIfTheCompactionFails() throws Exception {
+        Journal journal = open();
+        PublishedFile file = file("a", 1);
+        publish(journal, 1, file);
+        remove(journal, 2, file);
+        journal.writeLater(new Removed(new DeletedFile(file.entry(), Instant.ofEpochMilli(1_002)), true).discarded());
+
+        failToForgetRemoved(journal);
+
+        assertThat(openAfterPowerLoss().takeRemoved(Stream::of)).isNotEmpty().noneMatch(Removed::isLost);
+    }
+
+    @Test
+    void aFileThatIsPublishedAgainNoLongerCountsAsDeleted() throws Exception {
+        Journal journal = open();
+        publish(journal, 1, file("a", 1));
+        remove(journal, 2, file("a", 1));
+        publish(journal, 3, file("a", 1));
+
+        assertThat(openAfterPowerLoss().takeRemoved(Stream::of)).isEmpty();
+    }
+
+    /** The new journal has no record from which a start could repeat the deletion. */
+    @Test
+    void aCompactionMakesTheDeletionOfADirectoryByTheLastProcessDurable() throws Exception {
+        Journal journal = open();
+        disk.place(FilePath.of("d/a"), new byte[1]);
+        remove(journal, 1, file("d/a", 1));
+        disk.delete("d/a");
+        disk.delete("d");
+        disk = disk.kill();
+
+        Journal.open(disk, GROUP, LOG).renew();
+
+        assertThat(disk.losePower().published()).isEmpty();
+    }
+
+    @Test
+    void settlingRecordsWhichFilesAFailedSwitchHasLeftAtTheirPaths() throws Exception {
+        Journal journal = open();
+        disk.place(FilePath.of("a"), new byte[1]);
+        PublishedFile left =
+                new PublishedFile(entry("a", new byte[1], 1), disk.stat("a").stamp(), false);
+        publish(journal, 2, file("a", 2), file("b", 2));
+        journal.stays(left);
+        journal.stays(file("b", 2).doubted());
+
+        journal.settle(1);
+
+        assertThat(openAfterPowerLoss().page(null, 9))
+                .extracting(PublishedFile::entry)
+                .containsExactly(left.entry());
+    }
+
+    /** A view has a hard link to the old inode, so it shows only bytes that were written in place. */
+    @Test
+    void anOverwrittenFileIsDoubtedAndReportedToViewsIfItHasKeptItsInode() throws Exception {
+        Journal journal = open();
+        publish(journal, 1, file("a", 1), file("b", 2));
+        List<FilePath> reported = new ArrayList<>();
+        journal.watchers.add(reported::add);
+
+        journal.overwritten(journal.get(FilePath.of("a")), new FileStamp(1, 9, 1));
+        journal.overwritten(journal.get(FilePath.of("b")), new FileStamp(2, 9, 9));
+
+        assertThat(files(journal)).isEqualTo("a:1? b:2?");
+        assertThat(reported).containsExactly(FilePath.of("a"));
+    }
+
+    /** Returns a file that is large enough for the index by content. Its digest is zero except for the last byte. */
+    private static PublishedFile largeFile(String path, int lastByte, long inode) {
+        byte[] digest = new byte[Sha256.BYTES];
+        digest[Sha256.BYTES - 1] = (byte) lastByte;
+        Lsn at = new Lsn(1, 0);
+        FileEntry entry = new FileEntry(
+                FilePath.of(path),
+                Sha256.of(digest),
+                2 << 20,
+                StoreFixture.OTHER,
+                Instant.EPOCH,
+                Attributes.NONE,
+                at,
+                at);
+        return new PublishedFile(entry, new FileStamp(entry.sizeBytes(), 1, inode), false);
+    }
+
+    @Test
+    void aLookupByContentIgnoresADifferentDigestWithTheSameHashCode() throws Exception {
+        PublishedFile wanted = largeFile("a", 1, 1);
+        PublishedFile other = largeFile("b", 2, 2);
+        Journal journal = open();
+        publish(journal, 1, wanted, other);
+
+        assertThat(other.entry().sha256()).hasSameHashCodeAs(wanted.entry().sha256());
+        assertThat(journal.withContent(wanted.entry().sha256())).containsExactly(wanted);
+    }
+
+    @Test
+    void aReplacedFileMayHaveAnyInodeButIsNoEvidenceOfContent() throws Exception {
+        PublishedFile file = largeFile("a", 1, 1);
+        Sha256 content = file.entry().sha256();
+        Journal journal = open();
+        publish(journal, 1, file);
+
+        journal.overwritten(file, new FileStamp(1, 1, 9));
+
+        assertThat(journal.withInode(content, 9))
+                .extracting(PublishedFile::path)
+                .containsExactly(file.path());
+        assertThat(journal.hasInode(content, 9)).isFalse();
+        assertThat(journal.withContent(content)).isEmpty();
     }
 }
