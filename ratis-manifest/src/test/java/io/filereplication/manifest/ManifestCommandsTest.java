@@ -218,6 +218,13 @@ class ManifestCommandsTest {
                         "6.0 puts [a@6.2] deletes [a/b@4.1, a/c@4.2]");
     }
 
+    @Test
+    void aChangeCannotPutAFileBelowADirectoryThatItTurnsIntoAFile() {
+        log.apply(put("a/b", "1"));
+
+        assertThat(log.apply(delete("a/b").put("a", "2").put("a/c", "3"))).isEqualTo(Outcome.CONFLICT);
+    }
+
     /** Otherwise a scan could take a part of a change for a change of its own. */
     @Test
     void isMidChangeIsTrueWhileListenersReceiveAMultiFileChange() {

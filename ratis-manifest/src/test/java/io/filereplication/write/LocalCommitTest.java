@@ -5,9 +5,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.Attributes;
+import io.filereplication.DeletedFile;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.Lsn;
 import io.filereplication.ManifestListener;
@@ -37,6 +39,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * A caller gives up in each state of its change, and gets the entry that its own change has made. No change expires for
@@ -123,6 +126,46 @@ final class LocalCommitTest {
         assertThat(written).extracting(FileEntry::attributes).containsExactly(THEIRS);
         assertThat(waiting).isCompletedExceptionally();
         assertThatThrownBy(waiting::join).hasMessageContaining("Another program has changed a");
+    }
+
+    // Copies.
+
+    @Test
+    void theHoldersOfARepeatedPutMustHashTheirCopies() throws Exception {
+        String large = "1".repeat(2 << 20);
+        assertThat(run(change(large, MINE).commitAsync())).isCompleted();
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER);
+        node.others.put(OTHER, HoldAnswer.held(1, 1));
+
+        assertThat(run(change(large, MINE).commitAsync())).isCompleted();
+
+        assertThat(node.toHold).isNotEmpty().noneMatch(FileToHold::mayTrust);
+    }
+
+    /** The entry keeps the other origin, so this node's filter applies to the file. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aNodeDoesNotCountItsCopyOfAnotherOriginsFileThatItsFilterExcludes(boolean isOvertaken) throws Exception {
+        NodeId third = NodeId.of("n3");
+        node.close();
+        node = new OneNodesFiles((path, attributes) -> false);
+        node.startPulling();
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER, third);
+        node.others.put(OTHER, HoldAnswer.held(1, 1));
+        node.others.put(third, HoldAnswer.BUSY);
+        if (isOvertaken) {
+            node.log.meanwhile = () -> putElsewhere("1", THEIRS);
+        } else {
+            putElsewhere("1", THEIRS);
+        }
+
+        CompletableFuture<?> call = run(change("1", MINE).commitAsync());
+        node.time.advance(Duration.ofSeconds(40));
+        assertThat(call).isNotDone();
+
+        node.others.put(third, HoldAnswer.held(node.log.manifest.round(), 1));
+        node.time.advance(Duration.ofSeconds(2));
+        assertThat(call).isCompleted();
     }
 
     // Giving up.
@@ -313,6 +356,16 @@ final class LocalCommitTest {
     void aSnapshotWithLaterContentLeavesTheCallerItsEntryIfThePathWasAbsent() throws Exception {
         assertThat(skipWithSnapshot(change("1", MINE).expect(A, null), () -> putElsewhere("2", THEIRS)))
                 .isCompletedWithValue(written.subList(0, 1));
+    }
+
+    @Test
+    void aFileWhoseRegistrationAndReplacementAreSkippedByASnapshotCanBeRestored() throws Exception {
+        assertThat(skipWithSnapshot(change("1", MINE).expect(A, null), () -> putElsewhere("2", THEIRS)))
+                .isCompleted();
+
+        node.collect();
+
+        assertThat(node.local.deleted("")).extracting(DeletedFile::entry).containsExactly(written.get(0));
     }
 
     /** The put has changed nothing here, but the snapshot would be the same if it had made a version. */

@@ -633,6 +633,34 @@ class WriteQuorumTest {
         assertThat(three).isCompleted();
     }
 
+    /** Otherwise the only copy could leave the group with that voter. */
+    @Test
+    void aPutOfOneCopyWaitsForASecondCopyWhileAVoterIsLeaving() {
+        quorum.requireSecondCopyWhile(() -> true);
+        Need need = need(10, 1, false);
+
+        var unused = quorum.hold(List.of(need));
+        time.advance(Duration.ofSeconds(2));
+        assertThat(need.held()).isNotDone();
+
+        holdsForRound(B, manifest.round());
+        time.advance(Duration.ofSeconds(2));
+        assertThat(need.held()).isCompletedWithValue(manifest.round());
+    }
+
+    @Test
+    void aWaitWithItsOwnTimeoutEndsOnlyWhenTheCopiesExist() {
+        holdsForRound(B, manifest.round());
+
+        CompletableFuture<Long> held = quorum.holdUntilCancelled(file(10), 3, true, () -> true);
+        time.advance(TIMEOUT.multipliedBy(2));
+        assertThat(held).isNotDone();
+
+        holdsForRound(C, manifest.round());
+        time.advance(Duration.ofSeconds(2));
+        assertThat(held).isCompletedWithValue(manifest.round());
+    }
+
     @Test
     void aSinglePutDoesNotWaitBehindBulkPuts() {
         holdsForRound(B, manifest.round());

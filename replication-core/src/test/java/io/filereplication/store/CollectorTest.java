@@ -369,4 +369,65 @@ final class CollectorTest {
         assertThat(fixture.endedRounds).containsExactly(2L);
         assertThat(isKept()).isFalse();
     }
+
+    /** The collector reads the manifest in pages of 1,000 entries. */
+    @Test
+    void keepsAFileFromBeforeARestartThatIsRegisteredBehindManyOthers() throws Exception {
+        for (int i = 0; i < 1_000; i++) {
+            fixture.manifest.register(entry("0/" + i, CONTENT, 1));
+        }
+        FileEntry file = keepRestartAndRegister();
+
+        store.collect();
+
+        assertThat(disk.list(Names.KEPT)).containsExactly(Names.of(file));
+    }
+
+    @Test
+    void keepsARegisteredFileFromBeforeARestartWhenItsLastUserReleasesIt() throws Exception {
+        FileEntry file = keepRestartAndRegister();
+
+        store.parts.collector().release(store.parts.kept().use(Names.of(file)));
+
+        assertThat(isKept()).isTrue();
+    }
+
+    /** Leaves a kept file whose path the store does not know, and which only the manifest protects. */
+    private FileEntry keepRestartAndRegister() throws StorageException {
+        var unused = put(store, "a", CONTENT);
+        disk = disk.kill();
+        start();
+        FileEntry file = entry("a", CONTENT, 5, SELF);
+        fixture.manifest.register(file);
+        fixture.manifest.round(9);
+        return file;
+    }
+
+    @Test
+    void keepsOnlyTheUnregisteredVersionThatAnUnfinishedChangeNeeds() throws Exception {
+        FileEntry needed = entry("a", CONTENT, 1);
+        fixture.awaited.add(needed);
+        store.keep(List.of(
+                StoreFixture.receive(store, needed, CONTENT),
+                StoreFixture.receive(store, entry("a", bytes("other"), 2), bytes("other"))));
+
+        store.collect();
+
+        assertThat(disk.list(Names.KEPT)).containsExactly(Names.of(needed));
+    }
+
+    /** The delete has an index that the journal has seen before, but it is not replayed. */
+    @Test
+    void anUnpublishedFileThatIsDeletedAfterAnOlderManifestWasTrustedCanBeRestored() throws Exception {
+        fixture.manifest.applyUpTo(50);
+        fixture.pull(store, "b", CONTENT, 50);
+        store = new StoreFixture().start(disk.kill());
+        store.trust();
+        FileEntry file = entry("a", CONTENT, 1);
+        store.keep(List.of(StoreFixture.receive(store, file, CONTENT)));
+
+        store.deregistered(List.of(file), List.of());
+
+        assertThat(store.deleted("")).extracting(DeletedFile::entry).containsExactly(file);
+    }
 }

@@ -3,6 +3,7 @@ package io.filereplication.store;
 import static io.filereplication.store.StoreFixture.bytes;
 import static io.filereplication.store.StoreFixture.entry;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FileEntry;
 import io.filereplication.StorageException;
@@ -97,5 +98,56 @@ final class HolderTest {
 
         assertThat(store.promise(List.of(PUT, published), Evidence.VERIFIED_FOR_PUT))
                 .containsExactly(Declined.DISK_FAILED, Declined.DISK_FAILED);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"NO_LINKS, true", "FAILED, false"})
+    void aPublishedFileThatCannotBeLinkedIsPromisedOnlyOnADiskWithoutLinks(
+            StorageException.Kind failure, boolean isPromised) throws Exception {
+        create(Copy.AT_PATH);
+        disk.failWhen(failure, step -> step.startsWith("link"));
+
+        assertThat(store.promise(List.of(PUT), Evidence.VERIFIED_FOR_PUT))
+                .extracting(PromiseResult::isPromised)
+                .containsExactly(isPromised);
+    }
+
+    @Test
+    void aKeptFileThatCouldNotBeReadIsNotPromised() throws Exception {
+        FileEntry small = entry("c", bytes("small"), 1);
+        store.keep(List.of(StoreFixture.receive(store, small, bytes("small"))));
+
+        failToHash(small);
+
+        assertThat(store.promise(List.of(small), Evidence.VERIFIED_FOR_PUT)).containsExactly(Declined.NO_VERIFIED_COPY);
+    }
+
+    @Test
+    void aPublishedFileWhoseLinkCouldNotBeReadIsNotPromised() throws Exception {
+        create(Copy.AT_OTHER_PATH);
+
+        failToHash(PUT);
+
+        assertThat(store.promise(List.of(entry("b", CONTENT, 1)), Evidence.REGISTERED_OR_PROMISED))
+                .containsExactly(Declined.NO_VERIFIED_COPY);
+    }
+
+    private void failToHash(FileEntry put) {
+        disk.failReads(Names.inKept(Names.of(put))::equals);
+        assertThatThrownBy(() -> store.hashAndPromise(put, bytes -> {})).isInstanceOf(StorageException.class);
+    }
+
+    @Test
+    void aFileThatIsRegisteredInPlaceLeavesNoVerifiedCopyForALaterPut() throws Exception {
+        FileEntry placed = entry("a", CONTENT, 1, StoreFixture.SELF);
+        disk.place(placed.path(), CONTENT);
+        try (PendingFile file = store.keepPlaced(placed.path())) {
+            fixture.manifest.register(placed);
+            file.registered(placed);
+            store.publish(List.of(placed));
+
+            assertThat(store.isPublished(placed)).isTrue();
+            assertThat(store.parts.kept().promise(PUT)).isEqualTo(Declined.NO_VERIFIED_COPY);
+        }
     }
 }

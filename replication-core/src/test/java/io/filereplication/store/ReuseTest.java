@@ -216,6 +216,21 @@ final class ReuseTest {
     }
 
     @Test
+    void aSwapThatFailsHalfwayLeavesNoInodeAtTwoPaths() throws Exception {
+        fixture.pull(store, "b", OTHER, 1);
+        FileEntry newA = entry("a", OTHER, 2);
+        register(newA, B);
+        assertThat(receive(newA) && receive(B)).isTrue();
+        disk.failWhen(StorageException.Kind.FAILED, step -> step.matches("rename .* a"));
+
+        assertThat(change(List.of(newA, B))).containsExactly(Result.FAILED, Result.PUBLISHED);
+
+        assertThat(inode("b")).isEqualTo(inodeOfA);
+        assertThat(disk.publishedPaths()).containsExactly(B.path());
+        assertThat(store.parts.journal().lists(A)).isFalse();
+    }
+
+    @Test
     void aCopyGetsItsOwnInode() throws Exception {
         assertThat(hold(B)).isTrue();
         assertThat(store.isKept(B)).as("needs a pull, which decides").isFalse();

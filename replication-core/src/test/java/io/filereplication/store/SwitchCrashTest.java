@@ -33,11 +33,10 @@ import org.junit.jupiter.params.provider.MethodSource;
  * journal compaction. A second crash follows at each later step. After each crash, every path has the file that the
  * journal lists, no deleted file is back, and no promised or foreign file is lost.
  */
-@Tag("slow")
 final class SwitchCrashTest {
     /** Number of consecutive crashes. */
     private static final int CRASHES = 2;
-    /** Sampling rate: only one in this many disk states after the final crash is checked. */
+    /** Sampling rate: only one in this many disk states after the second crash is checked. */
     private static final int ONE_IN = Integer.getInteger("crashes.one-in", 20);
 
     /**
@@ -96,11 +95,22 @@ final class SwitchCrashTest {
                 new Scenario("replace twice", of("a", "old a"), List.of(of("a", "new a"), of("a", "new a2"))));
     }
 
+    /** Omits the second crash, and so is quick enough for PIT to repeat it for each mutant. */
     @ParameterizedTest
     @MethodSource("scenarios")
+    void publishedFilesMatchTheJournalAfterASingleCrash(Scenario scenario) throws StorageException {
+        Exploration exploration = new Exploration(scenario, Loss.IN_ANY_ORDER, 1);
+        exploration.run();
+        assertThat(exploration.faults).isEmpty();
+        assertThat(exploration.crashes).hasSizeGreaterThan(20);
+    }
+
+    @ParameterizedTest
+    @MethodSource("scenarios")
+    @Tag("slow")
     void publishedFilesMatchTheJournalAfterACrashAtAnyStep(Scenario scenario) throws StorageException {
         for (Loss loss : Loss.values()) {
-            Exploration exploration = new Exploration(scenario, loss);
+            Exploration exploration = new Exploration(scenario, loss, CRASHES);
             exploration.run();
             assertThat(exploration.faults).as(loss.toString()).isEmpty();
             assertThat(exploration.crashes).hasSizeGreaterThan(20);
@@ -132,8 +142,9 @@ final class SwitchCrashTest {
      */
     @ParameterizedTest
     @MethodSource("scenariosOfTwins")
+    @Tag("slow")
     void publishedFilesMatchTheJournalAfterACrashDuringACaseOnlyRename(Scenario scenario) throws StorageException {
-        Exploration exploration = new Exploration(scenario, Loss.IN_ORDER);
+        Exploration exploration = new Exploration(scenario, Loss.IN_ORDER, CRASHES);
         exploration.run();
         assertThat(exploration.faults).isEmpty();
         assertThat(exploration.crashes).hasSizeGreaterThan(20);
@@ -145,6 +156,7 @@ final class SwitchCrashTest {
     private static final class Exploration implements MemoryDisk.Watcher {
         private final Scenario scenario;
         private final Loss loss;
+        private final int maxCrashes;
         private final Set<String> crashes = new HashSet<>();
         private final Deque<Crash> unexplored = new ArrayDeque<>();
         private final Set<String> faults = new TreeSet<>();
@@ -152,9 +164,10 @@ final class SwitchCrashTest {
         /** Number of crashes before the current process. */
         private int depth = -1;
 
-        Exploration(Scenario scenario, Loss loss) {
+        Exploration(Scenario scenario, Loss loss, int maxCrashes) {
             this.scenario = scenario;
             this.loss = loss;
+            this.maxCrashes = maxCrashes;
         }
 
         void run() throws StorageException {
@@ -223,7 +236,7 @@ final class SwitchCrashTest {
          * true, it compacts the journal after the first of them.
          */
         private void runProcess(MemoryDisk disk, boolean compactsJournal) throws StorageException {
-            boolean crashesAgain = depth < CRASHES;
+            boolean crashesAgain = depth < maxCrashes;
             if (crashesAgain) {
                 disk.watch(this);
             }

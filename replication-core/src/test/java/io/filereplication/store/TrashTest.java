@@ -362,6 +362,17 @@ final class TrashTest {
     }
 
     @Test
+    void aLargeFileThatMayBeCorruptIsNotServedFromTheTrash() throws Exception {
+        FileEntry file = putAndDelete("a", bytes(MIB + 1, 1));
+        disk.rot(Names.inKept(Names.of(file)), 5);
+        store.parts.kept().doubt(Names.of(file));
+        runCollection();
+
+        assertThat(onDisk()).hasSize(1);
+        assertThat(store.open(file.path(), file.sha256(), file.sizeBytes())).isInstanceOf(Opening.NotHere.class);
+    }
+
+    @Test
     void aCorruptFileCannotBeRestoredAndIsRemovedFromTheTrash() throws Exception {
         putAndDelete("a", SMALL);
         runCollection();
@@ -678,6 +689,54 @@ final class TrashTest {
 
         assertThat(listed()).containsExactly("a");
         assertThat(onDisk()).hasSize(1);
+    }
+
+    @Test
+    void noDeletedFileIsEvictedForTheTrashListWhileAnUnregisteredFileWaitsForItsRound() throws Exception {
+        putAndDelete("a", SMALL);
+        fixture.manifest.round(3);
+        hold("failed");
+        disk.failWhen(StorageException.Kind.NO_ROOM, step -> step.contains("/list"));
+
+        store.collect();
+
+        assertThat(listed()).containsExactly("a");
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void onlyTheOldestOfManyDeletedFilesIsEvictedForTheTrashList(boolean isCollected) throws Exception {
+        putAndDelete("oldest", bytes(100_000, 1));
+        if (isCollected) {
+            runCollection();
+        }
+        List<String> newer = List.of("a", "b", "c", "d", "e", "f", "g");
+        for (String path : newer) {
+            putAndDelete(path, SMALL);
+        }
+        disk.failWhen(StorageException.Kind.NO_ROOM, step -> step.matches("create .*/list"));
+
+        runCollection();
+
+        assertThat(listed()).isEqualTo(newer);
+    }
+
+    @Test
+    void aFileInTheTrashDoesNotReturnToTheKeptFilesAfterAPowerLoss() throws Exception {
+        putAndDelete("a", SMALL);
+        runCollection();
+
+        assertThat(disk.losePower().list(Names.KEPT)).isEmpty();
+    }
+
+    @Test
+    void theBytesOfAFileThatWasEmptiedBeforeItReachedTheTrashDoNotReturnAfterAPowerLoss() throws Exception {
+        putAndDelete("a", SMALL);
+        assertThat(empties("a")).isFalse();
+        runCollection();
+        assertThat(empties("a")).isTrue();
+
+        assertThat(disk.losePower().list(Names.KEPT)).isEmpty();
     }
 
     @Test

@@ -25,6 +25,7 @@ import java.util.TreeMap;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -267,13 +268,12 @@ final class TwinsTest {
     }
 
     @Test
-    void aViewDoesNotLinkACaseVariantInPlaceOfAMissingFile() throws Exception {
+    void aViewDoesNotLinkACaseVariantInPlaceOfAMissingFile(@TempDir Path view) throws Exception {
         FileEntry removed = pull("a", "one");
         disk.remove(removed.path());
         pull("A", "two");
 
-        assertThat(store.link(List.of(removed), Path.of("view"), new HashSet<>()))
-                .isPresent();
+        assertThat(store.link(List.of(removed), view, new HashSet<>())).isPresent();
         store.remove(deregister("a"));
         assertThat(onDisk()).isEqualTo(Map.of("A", "two"));
     }
@@ -303,5 +303,18 @@ final class TwinsTest {
         store.remove(deregister("d/a"));
 
         assertThat(counting.count("list")).isEqualTo(atStart);
+    }
+
+    @Test
+    void aRestartDoesNotRemoveARegisteredFileForItsTwin() throws Exception {
+        pull("x", "deleted");
+        FileEntry missing = keep("a", "one");
+        disk.failWhen(StorageException.Kind.FAILED, step -> step.matches("rename .* a"));
+        change(deregister("x"), missing);
+        pull("A", "two");
+
+        restart();
+
+        assertThat(onDisk()).isEqualTo(Map.of("A", "two"));
     }
 }

@@ -283,4 +283,16 @@ class ServerSessionsTest {
         assertThat(ServerSessions.kindOf(ByteBuffer.allocate(0))).isNull();
         assertThat(ServerSessions.kindOf(ByteBuffer.allocate(100))).isNull();
     }
+
+    @Test
+    void aHelloThatIsReplayedAfterARestartGetsANewServerNonce() throws WireException {
+        ByteBuffer hello = wired.hello().hello();
+        int nonceOffset = 8;
+
+        ByteBuffer first = wired.server.handleHello(hello.duplicate()).response();
+        ByteBuffer second = wired.newServer().handleHello(hello.duplicate()).response();
+
+        assertThat(second.slice(nonceOffset, Protocol.NONCE_BYTES))
+                .isNotEqualTo(first.slice(nonceOffset, Protocol.NONCE_BYTES));
+    }
 }
