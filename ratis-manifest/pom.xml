@@ -451,5 +451,21 @@
         </plugins>
       </build>
     </profile>
+    <profile>
+      <!-- The parent has the command and the settings of PIT. -->
+      <id>mutation</id>
+      <properties>
+        <targetClasses>*.LocalCommit*,*.ChangePlan</targetClasses>
+        <targetTests>*.write.LocalCommitTest,*.write.CombinerTest,*.write.DeleteTest,*.write.FileChangeTest,*.write.FileReplicationTest,*.manifest.ManifestCommandsTest,*.manifest.ManifestFormatTest,*.manifest.ManifestSessionsTest</targetTests>
+      </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.pitest</groupId>
+            <artifactId>pitest-maven</artifactId>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
   </profiles>
 </project>

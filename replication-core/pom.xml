@@ -14,6 +14,10 @@
 
   <properties>
     <maven.javadoc.skip>false</maven.javadoc.skip>
+    <!-- The tests hash many bytes, and only code of the C2 compiler uses the processor's instructions for that. The directives
+         leave all other code to the C1 compiler. Without -DisplayVMOutput, Java reports them on standard output.
+         C1's code need not collect profiles then. -->
+    <hashing.jvm>${test.memory} -XX:-C1ProfileCalls -XX:-C1ProfileVirtualCalls -XX:-C1ProfileInlinedCalls -XX:-C1ProfileBranches -XX:-C1ProfileCheckcasts -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</hashing.jvm>
   </properties>
 
   <dependencies>
@@ -46,10 +50,7 @@
           <execution>
             <id>default-test</id>
             <configuration>
-              <!-- These tests hash many bytes, and only code of the C2 compiler uses the processor's instructions for that. The directives
-                   leave all other code to the C1 compiler. Without -DisplayVMOutput, Java reports them on standard output.
-                   C1's code need not collect profiles then. -->
-              <argLine>@{coverage.argLine} ${test.memory} -XX:-C1ProfileCalls -XX:-C1ProfileVirtualCalls -XX:-C1ProfileInlinedCalls -XX:-C1ProfileBranches -XX:-C1ProfileCheckcasts -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</argLine>
+              <argLine>@{coverage.argLine} ${hashing.jvm}</argLine>
               <skipTests>${skipLibraryTests}</skipTests>
             </configuration>
           </execution>
@@ -145,6 +146,25 @@
                 </configuration>
               </execution>
             </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
+      <!-- The parent has the command and the settings of PIT. -->
+      <id>mutation</id>
+      <properties>
+        <targetClasses>*.WriteQuorum*,*.Holder,*.Switch,*.Switch$*,*.Journal,*.Kept,*.Kept$*,*.Collector,*.FileReception,*.ServerSessions*,*.ResponseReader</targetClasses>
+        <targetTests>*.store.*Test,*.fetch.*Test,*.wire.*Test,*.GoodBytesTest,*.HoldRequestsTest,*.PullerLeftoversTest,*.PullerPromisesTest</targetTests>
+        <!-- These tests take too long to repeat them for each survivor. -->
+        <excludedTestClasses>*.EmptyDirectoriesTest,*.RelayTest,*.StoreStartTest,*.StoreThreadsTest</excludedTestClasses>
+        <test.jvm>${hashing.jvm}</test.jvm>
+      </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.pitest</groupId>
+            <artifactId>pitest-maven</artifactId>
           </plugin>
         </plugins>
       </build>
