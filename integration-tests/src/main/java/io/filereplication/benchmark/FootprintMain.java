@@ -1,6 +1,5 @@
 package io.filereplication.benchmark;
 
-import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.plugin.FileReplicationNode;
 import java.io.PrintStream;
@@ -65,7 +64,7 @@ final class FootprintMain {
         node.start();
         await(() -> node.group().fullyCaughtUp());
         Path source = Files.write(directory.resolve("source"), new byte[FILE_BYTES]);
-        node.files().put(FilePath.of(name), source, Attributes.NONE);
+        node.files().put(FilePath.of(name), source);
     }
 
     private static String member(RaftPeer peer) {
