@@ -5,6 +5,7 @@ import static io.filereplication.snapshots.SnapshotCluster.SLOW_BYTES;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.snapshots.SnapshotMember.Store;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -169,15 +170,21 @@ class SnapshotDownloadIT {
                     () -> away.download(cluster.id())
                             .matches("receives snapshot \\d+_\\d+ from n\\d: \\d of 3 MB are here.*"));
             Path files = away.directory().resolve(cluster.id().getUuid() + "/.filereplication/files");
-            Path hidden = Files.move(files, directory.resolve("hidden"));
+            cluster.await("a file blocks the directory", () -> replaceByFile(files));
             away.limitDownloads(OptionalLong.empty());
             cluster.await(
                     "the failure is named", () -> away.download(cluster.id()).contains("Cannot store snapshot"));
 
-            Files.move(hidden, files);
+            Files.delete(files);
 
             cluster.assertNothingLost();
         }
+    }
+
+    /** Returns false if the member has created the missing directory again first. */
+    private boolean replaceByFile(Path ofMember) throws IOException {
+        Files.move(ofMember, Files.createTempDirectory(directory, "moved").resolve("files"));
+        return ofMember.toFile().createNewFile();
     }
 
     @Test

@@ -641,6 +641,9 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                 endUnfinished();
             }
             arrivals.release();
+        } catch (StorageException e) {
+            files.inspect(); // If a file has vanished or changed, the next attempt must fetch it again.
+            throw e;
         } finally {
             files.release(pin);
             collect(OFFERED);

@@ -466,6 +466,26 @@ final class SnapshotStoreTest {
     }
 
     @Test
+    void aFileThatVanishesDuringADownloadIsReceivedAgain() throws Exception {
+        byte[] content = bytes(100, 1);
+        begin(id(5), files(content));
+        receive(content);
+        for (String name : disk.list(ContentFiles.DIRECTORY)) {
+            disk.delete(ContentFiles.DIRECTORY + "/" + name);
+        }
+
+        assertThatThrownBy(() -> store.complete(id(5), files(content), target()))
+                .isInstanceOf(StorageException.class);
+        assertThat(store.has(entry(content))).isFalse();
+
+        begin(id(5), files(content));
+        receive(content);
+        store.complete(id(5), files(content), target());
+        assertThat(disk.bytes("new/d/f0")).isEqualTo(content);
+        assertThat(offered()).containsExactly(id(5));
+    }
+
+    @Test
     void aSnapshotThatDoesNotFitIsRefusedBeforeTheFirstByte() throws Exception {
         restart(new MemoryDisk(20 * MIB));
         byte[] large = bytes(15 * MIB, 1);
