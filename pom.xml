@@ -109,6 +109,8 @@
     <flatten-maven-plugin.version>1.8.0</flatten-maven-plugin.version>
     <japicmp-maven-plugin.version>0.27.0</japicmp-maven-plugin.version>
     <jacoco-maven-plugin.version>0.8.15</jacoco-maven-plugin.version>
+    <pitest-maven.version>1.30.2</pitest-maven.version>
+    <pitest-junit5-plugin.version>1.2.3</pitest-junit5-plugin.version>
     <protobuf-maven-plugin.version>3.10.3</protobuf-maven-plugin.version>
     <spotless-maven-plugin.version>3.11.0</spotless-maven-plugin.version>
 
@@ -890,6 +892,52 @@
       <properties>
         <skipTests>true</skipTests>
       </properties>
+    </profile>
+    <profile>
+      <!-- mvn -B -ntp -Pmutation -pl ratis-manifest -am test: runs PIT and no other tests. Each library lists its classes and tests. -->
+      <id>mutation</id>
+      <properties>
+        <skipTests>true</skipTests>
+      </properties>
+      <build>
+        <pluginManagement>
+          <plugins>
+            <plugin>
+              <groupId>org.pitest</groupId>
+              <artifactId>pitest-maven</artifactId>
+              <version>${pitest-maven.version}</version>
+              <dependencies>
+                <dependency>
+                  <groupId>org.pitest</groupId>
+                  <artifactId>pitest-junit5-plugin</artifactId>
+                  <version>${pitest-junit5-plugin.version}</version>
+                </dependency>
+              </dependencies>
+              <executions>
+                <execution>
+                  <id>mutation</id>
+                  <phase>test</phase>
+                  <goals>
+                    <goal>mutationCoverage</goal>
+                  </goals>
+                  <configuration>
+                    <skipTests>false</skipTests>
+                    <parseSurefireConfig>false</parseSurefireConfig>
+                    <parseSurefireArgLine>false</parseSurefireArgLine>
+                    <argLine>${test.jvm} -Xmx1g</argLine>
+                    <environmentVariables>
+                      <LC_ALL>C.UTF-8</LC_ALL>
+                    </environmentVariables>
+                    <avoidCallsTo>org.slf4j,io.filereplication.log.NodeLog</avoidCallsTo>
+                    <timeoutConstant>2000</timeoutConstant>
+                    <outputFormats>HTML,XML</outputFormats>
+                  </configuration>
+                </execution>
+              </executions>
+            </plugin>
+          </plugins>
+        </pluginManagement>
+      </build>
     </profile>
     <profile>
       <!-- mvn -B -ntp -q -Pdemo verify: builds the command line and runs the demo, without tests and checks. -->
