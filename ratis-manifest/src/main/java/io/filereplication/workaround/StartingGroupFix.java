@@ -6,7 +6,6 @@ import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 
@@ -21,7 +20,7 @@ import org.jspecify.annotations.Nullable;
 public final class StartingGroupFix extends SnapshotInterceptor {
     private final Supplier<@Nullable RaftServer> server;
 
-    /** {@code server} returns null until the server is known; until then, all requests pass. */
+    /** {@code server} returns null until the server is known; until then, all requests are rejected. */
     public StartingGroupFix(Supplier<@Nullable RaftServer> server) {
         this.server = server;
     }
@@ -30,8 +29,8 @@ public final class StartingGroupFix extends SnapshotInterceptor {
     protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, InterceptedCall<?, ?> call) {
         RaftServer known = server.get();
         RaftGroupId group = ProtoUtils.toRaftGroupId(request.getServerRequest().getRaftGroupId());
-        if (known != null && known.getLifeCycleState() == LifeCycle.State.RUNNING && !hasStarted(known, group)) {
-            call.reject(group + " is missing or still starting on " + known.getId());
+        if (known == null || (!known.getLifeCycleState().isClosingOrClosed() && !hasStarted(known, group))) {
+            call.reject(group + " is missing or still starting");
         }
         return request;
     }

@@ -3,11 +3,13 @@ package io.filereplication.workaround;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.plugin.EmbeddedMember;
+import io.filereplication.plugin.FileReplicationPlugin;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.FileChunkProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
@@ -86,10 +88,35 @@ class StartingGroupFixTest {
                 .asRaftServer()) {
             server.start();
 
-            RaftClientReply added = server.groupManagement(
-                    GroupManagementRequest.newAdd(ClientId.randomId(), server.getId(), 1, group, true));
+            RaftClientReply added = addGroup(server);
 
             assertThat(added.isSuccess()).isTrue();
+            assertThat(duringStart).isCompletedWithValue(Status.Code.UNAVAILABLE);
+            assertThat(send(request)).as("the leader's retry").isEqualTo(Status.Code.OK);
+            assertFollowsLeader(server);
+        }
+    }
+
+    @Test
+    void theFirstGroupIsAddedAlthoughThePluginDoesNotKnowItsServerYet() throws Exception {
+        RaftProperties properties = member.prepareForPlugin(member.properties());
+        Parameters parameters = new Parameters();
+        InstallSnapshotRequestProto request = request(Transfer.CHUNKS);
+        CompletableFuture<Status.Code> duringStart = new CompletableFuture<>();
+        BaseStateMachine application = new BaseStateMachine() {
+            @Override
+            public void initialize(RaftServer server, RaftGroupId id, RaftStorage storage) throws IOException {
+                duringStart.complete(send(request));
+                super.initialize(server, id, storage); // tells the plugin about the server
+            }
+        };
+        try (FileReplicationPlugin plugin =
+                        member.pluginBuilder(properties, parameters).build();
+                RaftServer server = member.ratisBuilder(properties, parameters, plugin.registry(id -> application))
+                        .build()) {
+            server.start();
+
+            assertThat(addGroup(server).isSuccess()).isTrue();
             assertThat(duringStart).isCompletedWithValue(Status.Code.UNAVAILABLE);
             assertThat(send(request)).as("the leader's retry").isEqualTo(Status.Code.OK);
             assertFollowsLeader(server);
@@ -114,6 +141,11 @@ class StartingGroupFixTest {
 
             assertThat(send(request(Transfer.CHUNKS))).isEqualTo(Status.Code.UNAVAILABLE);
         }
+    }
+
+    private RaftClientReply addGroup(RaftServer server) throws IOException {
+        return server.groupManagement(
+                GroupManagementRequest.newAdd(ClientId.randomId(), server.getId(), 1, group, true));
     }
 
     private void assertFollowsLeader(RaftServer server) throws IOException {
