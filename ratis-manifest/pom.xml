@@ -10,7 +10,7 @@
 
   <artifactId>ratis-manifest</artifactId>
   <name>File replication: Ratis</name>
-  <description>The manifest as a Ratis state machine, and the core's ports over Ratis's data stream.</description>
+  <description>Keeps the same files on the disk of every instance of a Java service, with Apache Ratis.</description>
 
   <dependencies>
     <dependency>

@@ -10,7 +10,7 @@
 
   <artifactId>replication-core</artifactId>
   <name>File replication: core</name>
-  <description>Pulling, verifying, publishing and serving files, without Ratis.</description>
+  <description>The part of file replication that does not depend on Ratis. Most programs depend on ratis-manifest instead.</description>
 
   <properties>
     <maven.javadoc.skip>false</maven.javadoc.skip>

@@ -66,7 +66,6 @@ class CommandLineIT {
                 .map(line -> "echo '" + line + "'\n" + line.substring(2) + "\n")
                 .collect(Collectors.joining());
         // A pipe keeps the order, because the CommandServer opens both outputs anew.
-        return "mkdir today; echo north,12 > today/a.csv; echo south,30 > today/b.csv\n{\n" + commands
-                + "} 2>&1 | cat > transcript\n";
+        return "{\n" + commands + "} 2>&1 | cat > transcript\n";
     }
 }

@@ -146,7 +146,10 @@ public final class ReplicatedGroup {
      * Returns true if this node has applied everything that was committed before its process started, and has every
      * file that was missing then. False after an installed snapshot until its files are here, while this node does not
      * follow the log, and while its disk hangs or fails. Newer files can be missing. Takes no lock.
-     * {@link io.filereplication.FileEvents#onReadinessChanged} reports changes. Use this method for a readiness probe.
+     * {@link io.filereplication.FileEvents#onReadinessChanged} reports changes.
+     *
+     * <p>Use this method, not {@link #catchUpCompleted}, for a readiness probe. Without a quorum, it becomes false on
+     * all nodes, so a service that must keep serving should check {@link #raftProblem} instead.
      */
     public boolean fullyCaughtUp() {
         return parts.files.puller.fullyCaughtUp();
