@@ -101,6 +101,7 @@ public final class FileReplicationNode implements AutoCloseable {
      * @deprecated use {@code refused().map(Refusal::sentence)}
      */
     @Deprecated
+    @SuppressWarnings("InlineMeSuggester") // The annotation would be a further dependency.
     public Optional<String> refusal() {
         return refused().map(Refusal::sentence);
     }
