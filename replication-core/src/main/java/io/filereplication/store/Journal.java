@@ -162,10 +162,12 @@ final class Journal implements AutoCloseable {
     /** Number of paths removed since the checkpoint. Replaying each removal at the next start takes heap. */
     private long takenPaths;
     /**
-     * True if the journal must be rewritten before the next append, because the last record's fsync failed, the record
-     * was revoked, or a failed compaction may have left a newer journal.
+     * True if the journal must be rewritten before the next append, because the last record's fsync failed or the
+     * record was revoked.
      */
     private boolean needsRewrite;
+    /** The new journal of a failed compaction, until its deletion is durable. */
+    private @Nullable String abandoned;
 
     private Journal(Disk disk, GroupId group, NodeLog log) {
         this.disk = disk;
@@ -729,17 +731,26 @@ final class Journal implements AutoCloseable {
     }
 
     private void renewIfDue() throws StorageException {
-        if (needsRewrite || end > renewAt || takenPaths > Math.max(RENEW_PATHS, published.size())) {
+        if (needsRewrite) {
+            renew();
+        } else if (end > renewAt || takenPaths > Math.max(RENEW_PATHS, published.size())) {
             try {
                 renew();
             } catch (StorageException e) {
-                if (needsRewrite) {
-                    throw e;
-                }
                 renewAt = end + RENEW_BYTES;
                 takenPaths = 0;
                 log.failure(LOG, "cannot write a new journal; the old journal stays in use", e);
             }
+        }
+        deleteAbandoned();
+    }
+
+    /** Precedes each append, because a start prefers a newer journal that is complete, and would miss the record. */
+    private void deleteAbandoned() throws StorageException {
+        if (abandoned != null) {
+            disk.delete(abandoned);
+            disk.sync(Names.OWN);
+            abandoned = null;
         }
     }
 
@@ -842,6 +853,7 @@ final class Journal implements AutoCloseable {
      * a million files. With a million files, this happens about once in a million switches.
      */
     void renew() throws StorageException {
+        deleteAbandoned();
         syncDirectories();
         long nextNumber = number;
         String name;
@@ -858,14 +870,8 @@ final class Journal implements AutoCloseable {
             disk.sync(Names.OWN);
         } catch (StorageException e) {
             next.close();
-            try {
-                // A start prefers the new journal if it is complete, and would miss later records in the old one.
-                disk.delete(name);
-                disk.sync(Names.OWN);
-            } catch (StorageException notDeleted) {
-                needsRewrite = true;
-                e.addSuppressed(notDeleted);
-            }
+            disk.deleteAfter(e, name);
+            abandoned = name;
             throw e;
         }
         close();

@@ -528,10 +528,26 @@ final class JournalTest {
 
         publish(journal, 1, file("a", 1));
 
-        for (MemoryDisk crashed : disk.powerLosses(MemoryDisk.Loss.IN_ORDER)) {
+        List<MemoryDisk> crashes = new ArrayList<>(disk.powerLosses(MemoryDisk.Loss.IN_ORDER));
+        crashes.add(disk.kill()); // keeps the bytes whose fsync has failed
+        for (MemoryDisk crashed : crashes) {
             disk = crashed;
             assertThat(files(open())).isEqualTo("a:1");
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"sync .*-2", "(sync|delete) .*-2"})
+    void aRemovalIsRecordedOnAFullDiskAfterAFailedCompaction(String failingSteps) throws Exception {
+        Journal journal = open();
+        publish(journal, 1, file("a", 1));
+        disk.failWhen(Kind.FAILED, step -> step.matches(failingSteps));
+        assertThatThrownBy(() -> journal.forgetRemoved(1, 2)).isInstanceOf(StorageException.class);
+        disk.failWhen(Kind.NO_ROOM, step -> step.startsWith("create"));
+
+        remove(journal, 3, file("a", 1));
+
+        assertThat(files(openAfterPowerLoss())).isEmpty();
     }
 
     @Test
