@@ -525,8 +525,8 @@ class FileReplicationNodeTest {
     @Test
     void listensWhereThePropertiesSay() throws Exception {
         RaftPeer published = RaftPeer.newBuilder(self)
-                .setAddress("192.0.2.1:6001")
-                .setDataStreamAddress("192.0.2.1:6002")
+                .setAddress("127.0.0.2:" + FreePorts.next())
+                .setDataStreamAddress("127.0.0.2:" + FreePorts.next())
                 .build();
         int raftPort = FreePorts.next();
         int streamPort = FreePorts.next();
