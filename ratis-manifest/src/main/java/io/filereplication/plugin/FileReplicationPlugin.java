@@ -300,7 +300,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
     /**
      * Starts serving and pulling in each group as soon as the server serves it. {@code server} must be built with this
      * plugin's registry and parameters, and may be started before or after this call. Logs a warning if the server
-     * listens beyond loopback without mutual TLS. Idempotent.
+     * listens beyond loopback without mutual TLS. Idempotent. Call this before you wait for a group to catch up,
+     * because the server may reject snapshots until then.
      *
      * <p>Checks that the server has this plugin's id, registry, parameters and properties, that it listens at its data
      * stream address, and that the named addresses of the other members are valid. Each message names the line to add.

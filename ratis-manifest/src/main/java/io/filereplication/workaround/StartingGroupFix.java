@@ -29,8 +29,10 @@ public final class StartingGroupFix extends SnapshotInterceptor {
     protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, InterceptedCall<?, ?> call) {
         RaftServer known = server.get();
         RaftGroupId group = ProtoUtils.toRaftGroupId(request.getServerRequest().getRaftGroupId());
-        if (known == null || (!known.getLifeCycleState().isClosingOrClosed() && !hasStarted(known, group))) {
-            call.reject(group + " is missing or still starting");
+        if (known == null) {
+            call.reject(group + " accepts no snapshot before the application has called plugin.start(server)");
+        } else if (!known.getLifeCycleState().isClosingOrClosed() && !hasStarted(known, group)) {
+            call.reject(group + " is missing or still starting on " + known.getId());
         }
         return request;
     }

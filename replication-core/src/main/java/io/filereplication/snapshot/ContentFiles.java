@@ -551,9 +551,8 @@ final class ContentFiles {
         } finally {
             changing.unlock();
         }
-        failure(
-                "a file of a snapshot was changed or damaged, so members cannot fetch this snapshot any more: a state machine must not"
-                        + " change the files of a snapshot");
+        failure("a file of a snapshot was deleted, changed or damaged, so members cannot fetch this snapshot here:"
+                + " neither a state machine nor another program may change the files of a snapshot");
     }
 
     /**
