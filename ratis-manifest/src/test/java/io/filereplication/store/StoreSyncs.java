@@ -1,5 +1,7 @@
 package io.filereplication.store;
 
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.PrefixDigests;
@@ -8,6 +10,7 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.Writeback;
 import io.filereplication.durability.Trace;
+import io.filereplication.log.NodeLog;
 import io.filereplication.store.PullStore.Evidence;
 import io.filereplication.time.ManualScheduler;
 import java.lang.reflect.InvocationHandler;
@@ -15,6 +18,7 @@ import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 
 /** The scenarios of {@code DurabilityTest} for the store and its trash. */
 public final class StoreSyncs {
@@ -158,6 +162,34 @@ public final class StoreSyncs {
                     fsync .filereplication/kept
                     """);
         }
+    }
+
+    public static void theJournalOfAFailedCompactionIsGoneBeforeTheNextRecord(Trace trace) throws Exception {
+        try (Disk disk = failingToSync(".filereplication/journal-2", LocalDisk.open(trace.directory()));
+                Journal journal = Journal.open(disk, StoreFixture.GROUP, NodeLog.of(StoreFixture.GROUP, () -> 0))) {
+            trace.of(() -> {
+                        assertThatThrownBy(journal::renew).isInstanceOf(StorageException.class);
+                        journal.note(Map.of(), 1, 1);
+                    })
+                    .is("""
+                    create .filereplication/journal-2
+                    write .filereplication/journal-2
+                    delete .filereplication/journal-2
+                    fsync .filereplication
+                    write .filereplication/journal-1
+                    fdatasync .filereplication/journal-1
+                    """);
+        }
+    }
+
+    private static Disk failingToSync(String name, Disk disk) {
+        InvocationHandler handler = (proxy, method, arguments) -> {
+            if (method.getName().equals("sync") && arguments[0].equals(name)) {
+                throw new StorageException("Cannot sync " + name);
+            }
+            return method.invoke(disk, arguments);
+        };
+        return (Disk) Proxy.newProxyInstance(Disk.class.getClassLoader(), new Class<?>[] {Disk.class}, handler);
     }
 
     private static Disk withoutLinks(Disk disk) {
