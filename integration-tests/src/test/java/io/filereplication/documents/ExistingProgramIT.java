@@ -324,8 +324,7 @@ class ExistingProgramIT {
         node.setGroup(RaftGroup.valueOf(RaftGroupId.randomId(), n1.peer));
         assertThatIllegalArgumentException().isThrownBy(node::build).withMessageContaining("of its own");
         assertThat(n1.directory.resolve("files")).isEmptyDirectory();
-        assertThatThrownBy(
-                        () -> n1.start(group, text -> withMachine(text, "setStateMachineRegistry(plugin.registry())")))
+        assertThatThrownBy(() -> n1.start(group, ExistingProgramIT::withEmptyRegistry))
                 .hasStackTraceContaining("plugin.registry(id -> yours)");
         assertThatIllegalStateException()
                 .isThrownBy(() -> n1.start(
@@ -345,6 +344,17 @@ class ExistingProgramIT {
 
     private static String takeOver(String text) {
         return text.replace("addGroupBeside", "addGroup");
+    }
+
+    /**
+     * Ratis calls the registry in the background. If that call fails at once, {@code build} throws instead of
+     * {@code start}, and leaves no server that the test could close. So this registry waits until the server is built.
+     */
+    private static String withEmptyRegistry(String text) {
+        String waiting = "setStateMachineRegistry(groupId -> built.join().apply(groupId))";
+        return "var built = new java.util.concurrent.CompletableFuture<StateMachine.Registry>();"
+                + withMachine(text, waiting)
+                        .replace("server.start();", "built.complete(plugin.registry()); server.start();");
     }
 
     private static String withoutRegistry(String text) {
