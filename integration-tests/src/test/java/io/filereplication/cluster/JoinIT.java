@@ -30,7 +30,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A new node joins a running cluster. */
 @Timeout(180)
-@Tag("slow")
+@Tag("long")
 class JoinIT {
     @TempDir
     private Path directory;

@@ -13,7 +13,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Runs {@link MovingMembers} in a process of its own, because a JVM chooses its name service at its start. */
-@Tag("slow")
+@Tag("long")
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs 127.0.0.2, /proc and mkfifo")
 class MovingMembersIT {
     @TempDir

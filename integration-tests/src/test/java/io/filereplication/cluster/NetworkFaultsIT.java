@@ -33,7 +33,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Two real nodes. The second fetches from the first through a proxy that simulates network faults. */
-@Tag("slow")
+@Tag("long")
 class NetworkFaultsIT {
     private static final int MIB = 1 << 20;
     /** Minimum direct memory that a leaked stream would hold: one of Netty's first read buffers. */

@@ -59,7 +59,7 @@ class InstallationIT {
 
     @ParameterizedTest
     @MethodSource("javas")
-    @Tag("slow")
+    @Tag("long")
     void runsANodeAndCommandsWithoutWarningsOnEachJava(Path java) throws Exception {
         try (Commands commands = new Commands(home)) {
             afterInstalling(commands, java, "ln -s ~/file-replication/bin/fr ~/fr\n")
@@ -105,7 +105,7 @@ class InstallationIT {
 
     @Test
     @EnabledOnOs(value = OS.LINUX, disabledReason = "needs bash 4")
-    @Tag("slow")
+    @Tag("long")
     void bashCompletesCommandsAndOptions() throws Exception {
         try (Commands commands = new Commands(home)) {
             Commands.Result said = afterInstalling(commands, javas().get(0), """
@@ -141,7 +141,7 @@ class InstallationIT {
     }
 
     @Test
-    @Tag("slow")
+    @Tag("long")
     void saysWhatIsMissingIfThereIsNoJava() throws Exception {
         try (Commands commands = new Commands(home)) {
             Commands.Result said = afterInstalling(commands, Path.of("/no/java"), "fr ls\n");

@@ -24,7 +24,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * fetch and at each change of names on the disk. Readers must see only registered contents, in the order of
  * registration. At the end, the disk must match the manifest.
  */
-@Tag("slow")
+@Tag("long")
 class PullRaceEnumerationTest {
     private static final byte[] FIRST = content("first");
     private static final byte[] SECOND = content("second");
