@@ -16,7 +16,7 @@ import java.util.function.ObjIntConsumer;
 record EndpointParts(
         OperationDispatcher operations,
         KeysFile keys,
-        HostNames hosts,
+        BucketDomains hosts,
         ConnectionLimit connections,
         RunningRequests requests,
         Workers workers,

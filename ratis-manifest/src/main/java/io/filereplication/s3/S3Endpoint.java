@@ -177,7 +177,7 @@ public final class S3Endpoint implements AutoCloseable {
         private @Nullable Path tlsKey;
         private @Nullable Path tlsCertificate;
         private boolean isInsecure;
-        private HostNames hosts = new HostNames(List.of());
+        private BucketDomains hosts = new BucketDomains(List.of());
         private ObjIntConsumer<String> replies = (operation, status) -> {};
         private InstantSource clock = InstantSource.system();
         private Connection.Limits limits = Connection.Limits.DEFAULT;
@@ -203,7 +203,7 @@ public final class S3Endpoint implements AutoCloseable {
          * @throws IllegalArgumentException if an element is no host name
          */
         public Builder setDomains(Collection<String> domains) {
-            hosts = new HostNames(domains);
+            hosts = new BucketDomains(domains);
             return this;
         }
 

@@ -324,7 +324,7 @@ class RequestFormsTest extends WithEndpoint {
                         .send()
                         .body())
                 .doesNotContain("domains");
-        assertThatThrownBy(() -> new HostNames(List.of("http://example.com"))).hasMessageContaining("node.s3.domains");
+        assertThatThrownBy(() -> new BucketDomains(List.of("http://example.com"))).hasMessageContaining("node.s3.domains");
     }
 
     @Test

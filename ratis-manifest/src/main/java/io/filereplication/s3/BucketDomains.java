@@ -16,8 +16,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Finds the bucket in a request's host name, as in {@code sales.s3.example.com}. Thread-safe. */
-final class HostNames {
-    private static final Logger LOG = LoggerFactory.getLogger(HostNames.class);
+final class BucketDomains {
+    private static final Logger LOG = LoggerFactory.getLogger(BucketDomains.class);
     /** A name with an optional port. The last label of an IP address has only digits. */
     private static final Pattern HOST = Pattern.compile("(?![\\d.:]+$)(\\w[\\w.-]{0,252}?)\\.?(:\\d*)?");
 
@@ -28,7 +28,7 @@ final class HostNames {
 
     private final AtomicBoolean hasWarned = new AtomicBoolean();
 
-    HostNames(Collection<String> domains) {
+    BucketDomains(Collection<String> domains) {
         for (String domain : domains) {
             if (nameOf(domain).isEmpty() || domain.contains(":")) {
                 throw new IllegalArgumentException("node.s3.domains has " + quote(domain)
@@ -36,7 +36,7 @@ final class HostNames {
             }
         }
         this.domains = domains.stream()
-                .map(HostNames::nameOf)
+                .map(BucketDomains::nameOf)
                 .sorted(Comparator.comparingInt(String::length).reversed())
                 .toList();
     }
