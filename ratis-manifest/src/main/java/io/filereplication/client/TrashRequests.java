@@ -28,12 +28,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Random;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.BooleanSupplier;
+import java.util.random.RandomGenerator;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.jspecify.annotations.Nullable;
@@ -77,7 +77,7 @@ public final class TrashRequests {
     private final Credentials credentials;
     private final MemberTransport transport;
     private final Scheduler worker;
-    private final Random random;
+    private final RandomGenerator random;
     private final NodeLog log;
     /** By id. Guarded by this. */
     private final Map<Long, Job> jobs = new HashMap<>();
@@ -89,7 +89,7 @@ public final class TrashRequests {
             Credentials credentials,
             MemberTransport transport,
             Scheduler worker,
-            Random random) {
+            RandomGenerator random) {
         this.node = node;
         this.store = store;
         this.credentials = credentials;

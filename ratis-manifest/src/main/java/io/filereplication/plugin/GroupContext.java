@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
+import io.filereplication.client.GroupFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
@@ -11,6 +12,7 @@ import io.filereplication.setup.LocalServer;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
 import java.security.SecureRandom;
+import java.time.InstantSource;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
@@ -21,7 +23,7 @@ import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
 /** The identity, settings and threads of one group on this node. Each layer of the group is built from this context. */
-final class GroupContext {
+final class GroupContext implements GroupFiles.Host {
     private final SharedParts node;
     private final LocalServer server;
     private final GroupSettings settings;
@@ -49,13 +51,13 @@ final class GroupContext {
         random = new SecureRandom();
     }
 
-    /** Closes {@code part} with the group, before all parts that were created earlier. */
-    <T extends AutoCloseable> T own(T part) {
+    @Override
+    public <T extends AutoCloseable> T own(T part) {
         return closer.add(part);
     }
 
-    /** Creates a scheduler that runs at most {@code maxWorkers} tasks at a time, and is closed with the group. */
-    Scheduler newScheduler(String purpose, int maxWorkers) {
+    @Override
+    public Scheduler newScheduler(String purpose, int maxWorkers) {
         return own(node.groupThreads.newScheduler(name() + "-" + purpose, maxWorkers));
     }
 
@@ -137,13 +139,13 @@ final class GroupContext {
         return id;
     }
 
-    /** Calls the application's listener, in order. */
-    Executor events() {
+    @Override
+    public Executor events() {
         return events;
     }
 
-    /** Completes the application's futures and runs their callbacks, also after the group is closed. */
-    Callbacks callbacks() {
+    @Override
+    public Callbacks callbacks() {
         return callbacks;
     }
 
@@ -151,16 +153,22 @@ final class GroupContext {
         return callbacks.problem().map(Problem.Code.CALLBACKS_STALLED::problem);
     }
 
-    /** The scheduler of the puller, the store and the periodic checks. It is closed after all of them. */
-    Scheduler scheduler() {
+    @Override
+    public Scheduler scheduler() {
         return scheduler;
+    }
+
+    @Override
+    public InstantSource clock() {
+        return InstantSource.system();
     }
 
     NodeLog log() {
         return log;
     }
 
-    SecureRandom random() {
+    @Override
+    public SecureRandom random() {
         return random;
     }
 }

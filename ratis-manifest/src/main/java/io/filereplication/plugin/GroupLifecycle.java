@@ -2,6 +2,7 @@ package io.filereplication.plugin;
 
 import io.filereplication.GroupId;
 import io.filereplication.Problem;
+import io.filereplication.client.GroupFiles;
 import io.filereplication.membership.Participation;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.pull.Puller;

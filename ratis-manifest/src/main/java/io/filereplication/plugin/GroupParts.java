@@ -4,6 +4,9 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.StorageException;
+import io.filereplication.client.GroupFiles;
+import io.filereplication.disk.LocalDisk;
+import io.filereplication.disk.ReadAccess;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
@@ -27,9 +30,13 @@ import io.filereplication.status.JoinReply;
 import io.filereplication.status.MemberRequests;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.Store;
+import io.filereplication.store.StoreHost;
+import io.filereplication.store.StoreHost.Wanted;
 import io.filereplication.stream.DataStreamServing;
+import io.filereplication.stream.DataStreamTransport;
 import io.filereplication.time.Scheduler;
 import io.filereplication.upgrade.FormatUpgrade;
+import io.filereplication.wire.Credentials;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -39,6 +46,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
+import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.server.RaftServer;
@@ -70,6 +78,7 @@ final class GroupParts implements AutoCloseable {
     /** Responds to the requests of members. Never blocks. */
     final MemberRequests requests;
 
+    private final SharedParts node;
     private final Closer closer;
     private final OwnerCheck ownerCheck;
     private final LocalFiles store;
@@ -118,23 +127,24 @@ final class GroupParts implements AutoCloseable {
             Runnable onRemoved)
             throws StorageException {
         this.closer = closer;
+        node = host.node();
         PullLatencies latencies = new PullLatencies();
-        PullerConfig pull = pullerConfig(host.node().settings, settings, latencies);
+        PullerConfig pull = pullerConfig(node.settings, settings, latencies);
         int threads = pull.threads() + Store.SYNC_THREADS; // the fsyncs of a batch must not displace other work
         GroupKind kind = kindOf(settings, enrollment, beside);
-        context = new GroupContext(host.node(), host.server(), settings, kind, closer, threads);
+        context = new GroupContext(node, host.server(), settings, kind, closer, threads);
 
         // Each step uses only the fields that are assigned above it, except in callbacks.
-        RaftProperties properties = host.node().properties;
+        RaftProperties properties = node.properties;
         ownerCheck = new OwnerCheck(
                 context.self(), enrollment, settings.addresses(), settings.storageRoot(), properties, context.log());
         stateMachine = kind.isFileGroup() ? newStateMachine(properties, onRemoved) : null;
         manifest = stateMachine == null ? Objects.requireNonNull(settings.manifest()) : stateMachine.manifest();
-        store = GroupFiles.openStore(context, manifest, this::files);
+        store = openStore();
 
         raft = new GroupRaft(context, manifest, stateMachine, store, enrollment, beside, this::onStandingChecked);
         leadership = new GroupLeadership(context, manifest, raft);
-        files = new GroupFiles(context, pull, manifest, store, raft);
+        files = newFiles(pull);
 
         disks = new DiskProbe(settings.storageRoot(), context::running, raft.health);
         status = newStatus(latencies, host.snapshots());
@@ -184,6 +194,61 @@ final class GroupParts implements AutoCloseable {
         return machine;
     }
 
+    /** The store uses the puller and the writer only after the group has started. */
+    private LocalFiles openStore() throws StorageException {
+        ReadAccess readers = node.parameters.get(ReadAccess.PARAMETER, ReadAccess.class);
+        LocalDisk disk = LocalDisk.open(
+                settings().storageRoot(),
+                readers == null ? ReadAccess.UMASK : readers,
+                warning -> context.log().warn(LOG, "{}", warning));
+        LocalFiles opened = null;
+        try {
+            StoreHost host = new StoreHost(
+                    context.id(),
+                    context.self(),
+                    manifest,
+                    Wanted.by(() -> files.puller),
+                    round -> raft.writer.endRound(round).response(),
+                    context.scheduler(),
+                    context.clock());
+            opened = Store.open(disk, host, node.settings.maxPuts(), node.settings.trash());
+            context.scheduler().executeSoon(disk::admitReadersToAll);
+            return context.own(opened);
+        } finally {
+            if (opened == null) {
+                disk.close();
+            }
+        }
+    }
+
+    private GroupFiles newFiles(PullerConfig pull) {
+        GroupSettings group = settings();
+        RaftMembership members = raft.members;
+        // The server gets a group beside another one some time after the plugin's start.
+        Duration startTimeout = kind() == GroupKind.BESIDE ? raft.writer.timeout() : Duration.ZERO;
+        return new GroupFiles(
+                context,
+                new GroupFiles.Settings(
+                        pull,
+                        node.settings.fetch(),
+                        group.resolver(),
+                        group.events(),
+                        group.copies(),
+                        node.settings.site()),
+                store,
+                new GroupFiles.Log(manifest, raft.writer, raft.barrier::await, raft.health, startTimeout),
+                new GroupFiles.Peers(
+                        members,
+                        members::withDisks,
+                        raft.histories()::isOther,
+                        new Credentials(node.secrets, node.clusterName, context.id(), context.self()),
+                        new DataStreamTransport(group.group(), members, node.dataConnections),
+                        raft.histories().transport(members::all),
+                        node.incoming,
+                        node.capacity),
+                GroupFiles.Wrappers.NONE);
+    }
+
     private GroupStatus newStatus(PullLatencies latencies, SnapshotReport snapshots) {
         return new GroupStatus(
                 context,
@@ -202,12 +267,12 @@ final class GroupParts implements AutoCloseable {
     private JoinHandler newJoinHandler() {
         JoinTarget target = new JoinTarget(
                 context.settings().group(),
-                context.node().admin,
+                node.admin,
                 raft.members,
                 raft.histories(),
                 files.fetcher,
                 this::changeMembers);
-        Duration gone = context.node().parameters.get(JoinHandler.GONE_PARAMETER, Duration.class);
+        Duration gone = node.parameters.get(JoinHandler.GONE_PARAMETER, Duration.class);
         return new JoinHandler(
                 target, gone == null ? JoinHandler.GONE : gone, context.newScheduler("members", 1), context.newLog());
     }
@@ -221,7 +286,7 @@ final class GroupParts implements AutoCloseable {
                 files.trash::handle,
                 leadership.reachability::report,
                 files.removalNotice::renew,
-                context.node().entryArrivals::position);
+                node.entryArrivals::position);
     }
 
     private FormatUpgrade newUpgrade(Path storageRoot) {
@@ -237,24 +302,33 @@ final class GroupParts implements AutoCloseable {
 
     private GroupLifecycle newLifecycle(DataStreamServing serving) {
         Scheduler polling = context.newScheduler("monitor", 2);
-        GroupMonitor monitor = new GroupMonitor(context, manifest, raft, leadership, files, store, disks, polling);
+        BooleanSupplier isLinkFull = () -> node.capacity.sendsSlowly() || node.dataConnections.receivesSlowly();
+        GroupMonitor monitor = new GroupMonitor(
+                context,
+                manifest,
+                raft,
+                leadership,
+                files,
+                store,
+                disks,
+                polling,
+                node.startPeriod,
+                isLinkFull,
+                node.settings.site());
         Runnable startUpgrade = () -> upgrade.start(context::isLeader, files.clientScheduler);
         return new GroupLifecycle(context.id(), raft, files, status, monitor, startUpgrade, serving);
     }
 
     /** Subscribes the parts to the events of the parts that were created before them. */
     private void subscribe() {
-        manifest.addListener(files.puller);
-        manifest.beforeSnapshots(this::beforeSnapshot);
+        files.subscribe(this::onUnrecordedLosses);
         // A leader acknowledges its entries to nobody, so only applying them reports their arrival.
         manifest.addListener(raft.participation);
         if (stateMachine != null) {
             stateMachine.answerMembers(requests::handle);
-            context.own(context.node()
-                    .polls
-                    .add(
-                            settings().group(),
-                            (member, poll) -> leadership.isServing(member) ? requests.handle(poll) : Optional.empty()));
+            context.own(node.polls.add(
+                    settings().group(),
+                    (member, poll) -> leadership.isServing(member) ? requests.handle(poll) : Optional.empty()));
             stateMachine.shareWith(() -> Stream.iterate(
                             store.page(null, JOURNAL_PAGE_FILES),
                             page -> !page.isEmpty(),
@@ -264,20 +338,10 @@ final class GroupParts implements AutoCloseable {
                     .iterator());
         }
         var unused = raft.writer.replaced().thenRun(lifecycle::onReplaced);
-        // An entry in the session tells the other members that this log has reached the session's start.
-        unused = raft.writer
-                .opened()
-                .thenComposeAsync(opened -> raft.writer.awaitCurrent(), files.clientScheduler::executeSoon);
     }
 
-    /**
-     * A start does not replay the entries that a snapshot covers, so their losses must be in the journal first. The
-     * server still applies entries after the store has closed.
-     */
-    private void beforeSnapshot() {
-        if (store.recordLosses()) {
-            return;
-        }
+    /** The server still applies entries, and takes snapshots, after the store has closed. */
+    private void onUnrecordedLosses() {
         if (stateMachine != null) {
             throw new CancellationException("The files of " + this + " are closed");
         }
@@ -331,12 +395,7 @@ final class GroupParts implements AutoCloseable {
         return beside().map(GroupBeside::removal);
     }
 
-    // The constructor's callbacks cannot read a final field that is assigned later.
-
-    private GroupFiles files() {
-        return files;
-    }
-
+    /** A callback in the constructor cannot read a final field that is assigned later. */
     private void onStandingChecked() {
         lifecycle.onStandingChecked();
     }

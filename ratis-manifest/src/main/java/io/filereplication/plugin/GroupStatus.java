@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.ReplicationFilter;
+import io.filereplication.client.GroupFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;

@@ -7,6 +7,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.client.AdminClient;
+import io.filereplication.client.GroupFiles;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;

@@ -143,6 +143,7 @@ public final class OneNodesFiles {
                 time,
                 Duration.ofMinutes(1),
                 true,
+                new WriteQuorum.Conditions(new CompletableFuture<>(), Duration.ZERO, () -> false, () -> false),
                 NodeLog.of(SELF, FakeLog.GROUP, time));
         health = new NodeHealth(() -> true, writer::stalledFor, time);
         Forwarder forwarder = new Forwarder(SELF, () -> voters, this::hold, new PeerHealth(time), time, true);

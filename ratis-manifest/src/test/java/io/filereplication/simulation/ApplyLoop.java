@@ -6,17 +6,20 @@ import io.filereplication.Lsn;
 import io.filereplication.ManifestListener;
 import io.filereplication.NodeId;
 import io.filereplication.manifest.Manifest;
+import io.filereplication.manifest.ManifestSnapshot;
 import io.filereplication.manifest.Session;
 import io.filereplication.pull.Puller;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.OutputStream;
 import java.io.UncheckedIOException;
 import java.util.List;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.UUID;
+import java.util.concurrent.CancellationException;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
@@ -39,6 +42,7 @@ final class ApplyLoop {
 
     private boolean stopped;
     private boolean logFailed;
+    private boolean isWritingSnapshot;
     /** The index of the entry that opened this process's writer session; -1 until it is applied. */
     private long openedAt = -1;
     /** The applied index at the last installed snapshot, on which the checkers may rely. */
@@ -102,23 +106,33 @@ final class ApplyLoop {
         return logFailed;
     }
 
-    /** Like a real snapshot, this one is written beside the apply thread, after the store has recorded its losses. */
+    /** Like a real snapshot, this one begins on the apply thread, and is written beside it. */
     private void takeSnapshot() {
-        long index = manifest.appliedIndex();
         Life life = node.life();
-        if (life != null) {
-            kernel.spawn(life.process(), "snapshot", () -> {
-                life.files().recordLosses();
-                if (node.life() == life && !life.isClosing()) {
-                    node.snapshotTaken(index);
-                }
-            });
+        if (life == null || isWritingSnapshot) {
+            return;
         }
+        isWritingSnapshot = true;
+        ManifestSnapshot snapshot = manifest.beginSnapshot();
+        kernel.spawn(process, "snapshot", () -> {
+            try (snapshot) {
+                snapshot.writeTo(OutputStream.nullOutputStream());
+                if (node.life() == life) {
+                    node.snapshotTaken(snapshot.index());
+                }
+            } catch (CancellationException e) {
+                kernel.trace().comment("no snapshot, because the store has closed");
+            } catch (IOException e) {
+                throw new UncheckedIOException(e);
+            } finally {
+                isWritingSnapshot = false;
+            }
+        });
     }
 
-    /** Adds the first listener of the manifest. */
-    void listen(ManifestListener listener, Puller puller) {
-        manifest.addListener(new ForwardingListener(listener) {
+    /** Returns {@code listener}, with a note of each change that it has heard. */
+    ManifestListener watching(ManifestListener listener, Puller puller) {
+        return new ForwardingListener(listener) {
             @Override
             public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
                 if (puts.size() + deletes.size() > 1) {
@@ -137,7 +151,7 @@ final class ApplyLoop {
                 installed();
                 super.replaced();
             }
-        });
+        };
     }
 
     /** Sometimes lets a scan see a change before the puller is notified. */

@@ -14,7 +14,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.LongConsumer;
-import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /** Nodes with one deliberate bug each in the trash, in the hashing of kept files, or in the handling of stalls. */
@@ -110,8 +109,8 @@ final class BrokenPromises {
     static Variant promisesEarlierBytes() {
         return new WithRot() {
             @Override
-            public List<HoldAnswer> hold(
-                    SimulatedNode node, List<FileToHold> files, Supplier<List<HoldAnswer>> response) {
+            public List<HoldAnswer> hold(SimulatedNode node, List<FileToHold> files, Holding response)
+                    throws InterruptedException {
                 Life life = node.life();
                 // The missing hash makes no difference for intact bytes.
                 boolean hasRotten = files.stream()

@@ -26,7 +26,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.IntPredicate;
-import java.util.function.Supplier;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -575,7 +574,8 @@ final class ForwardingTest {
         }
 
         @Override
-        public List<HoldAnswer> hold(SimulatedNode node, List<FileToHold> files, Supplier<List<HoldAnswer>> response) {
+        public List<HoldAnswer> hold(SimulatedNode node, List<FileToHold> files, Holding response)
+                throws InterruptedException {
             long begun = kernel.now();
             List<HoldAnswer> all = response.get();
             if (node.id().equals(node(2).id()) && !files.get(0).isUpload()) {

@@ -3,27 +3,22 @@ package io.filereplication.simulation;
 import io.filereplication.FileToHold;
 import io.filereplication.GroupId;
 import io.filereplication.HoldAnswer;
+import io.filereplication.ManifestListener;
+import io.filereplication.ManifestView;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.client.GroupFiles;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.ReadBarrier;
-import io.filereplication.client.TrashRequests;
-import io.filereplication.fetch.AuthenticatedFetcher;
 import io.filereplication.fetch.FetchConfig;
-import io.filereplication.fetch.Fetcher;
-import io.filereplication.fetch.Forwarder;
-import io.filereplication.fetch.OriginFirstResolver;
 import io.filereplication.fetch.PeerHealth;
-import io.filereplication.fetch.Routes;
 import io.filereplication.fetch.WriteQuorum;
-import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.PullProbe;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
-import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.serve.AnswerChannel;
 import io.filereplication.serve.FileServer;
@@ -33,15 +28,16 @@ import io.filereplication.status.NodeHealth;
 import io.filereplication.status.RemovalNotice;
 import io.filereplication.status.TermReport;
 import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
+import io.filereplication.store.FileSource;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
 import io.filereplication.store.StoreHost.Wanted;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.time.Callbacks;
+import io.filereplication.time.Scheduler;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.Credentials;
-import io.filereplication.write.LocalNode;
 import io.filereplication.write.Writer;
 import io.filereplication.write.WriterSettings;
 import java.io.IOException;
@@ -50,8 +46,9 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
-import java.util.ArrayList;
+import java.util.ArrayDeque;
 import java.util.Collections;
+import java.util.Deque;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -60,19 +57,21 @@ import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.Random;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.UUID;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Consumer;
+import java.util.concurrent.Executor;
+import java.util.function.Supplier;
+import java.util.random.RandomGenerator;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One life of a node's process, wired as the plugin wires it: the real client, manifest, puller, server and store, with
- * their real pools.
+ * One life of a node's process. {@link GroupFiles} creates and connects its parts, as in the plugin. This class
+ * provides the simulated ports, and puts the checkers between the parts.
  */
 final class Life {
     static final GroupId GROUP = GroupId.of("00000000-0000-0000-0000-00000000f11e");
@@ -83,7 +82,12 @@ final class Life {
     /** So many fetches for other members are seldom exceeded. */
     private static final int HOLDING = 3;
 
-    private static final Duration HOLD_TIMEOUT = Duration.ofSeconds(20);
+    private static final FetchConfig SHORT_TIMEOUTS = new FetchConfig(
+            Duration.ofSeconds(2),
+            Duration.ofSeconds(3),
+            Duration.ofSeconds(3),
+            Duration.ofSeconds(20),
+            Duration.ofMinutes(1));
     /** Beyond what disks that are slow and machines that stand still take from it. */
     private static final long LONGEST_CLOSE_NANOS = 1_000_000_000L;
 
@@ -104,13 +108,12 @@ final class Life {
     private final PartialHistory partialHistory;
     private final SimulatedApplication application;
     private final ClusterSecrets secrets;
-    private final RemovalNotice removalNotice;
     /** The tasks whose linearizable reads do not wait; see {@link #pastBarrier}. */
     private final Set<Task> pastBarrier = new HashSet<>();
 
     private int serving;
-    /** The pools besides that of the puller, in the order of their creation. */
-    private final List<VirtualScheduler> pools = new ArrayList<>();
+    /** The parts to close, the newest first. */
+    private final Deque<AutoCloseable> owned = new ArrayDeque<>();
 
     private boolean closing;
     private boolean paused;
@@ -120,17 +123,12 @@ final class Life {
     /** Held by whoever changes published names. */
     private @Nullable VirtualLock switching;
 
-    private @Nullable FileServer server;
-    private @Nullable Puller puller;
-    private @Nullable Fetcher fetcher;
+    private @Nullable GroupFiles parts;
     private @Nullable Writer writer;
     private @Nullable ReadBarrier barrier;
-    private @Nullable TrashRequests trash;
     private @Nullable Calls calls;
     private @Nullable NodeHealth nodeHealth;
-    private @Nullable PeerHealth peerHealth;
     private Optional<String> stalledPut = Optional.empty();
-    private @Nullable VirtualScheduler client;
     /** The voters that the write quorum has read, by round. */
     private final NavigableMap<Long, Set<Set<NodeId>>> votersByRound = new TreeMap<>();
 
@@ -161,7 +159,6 @@ final class Life {
         this.apply = new ApplyLoop(node, writerId);
         this.manifest = apply.manifest();
         this.raft = new RaftClient(this);
-        this.removalNotice = new RemovalNotice(scheduler, () -> world.faults().between(0, Long.MAX_VALUE - 1));
     }
 
     /** Small bounds and short pauses, so that every one of them is met. */
@@ -188,8 +185,8 @@ final class Life {
                 GROUP,
                 node.id(),
                 world.variant().manifestForStore(manifest, node),
-                world.variant().wantedInStore(Wanted.by(() -> puller == null ? node::wants : puller)),
-                this::endRound,
+                world.variant().wantedInStore(Wanted.by(() -> parts == null ? node::wants : parts.puller)),
+                round -> writer.endRound(round).response(),
                 scheduler,
                 wallClock());
         Store opened = null;
@@ -217,65 +214,179 @@ final class Life {
         switching = names;
         store = opened;
         files = world.variant().files(new WatchedFiles(node, opened), node);
-        PeerHealth health = new PeerHealth(scheduler);
-        peerHealth = health;
-        Membership members = membership(voters -> {});
+        assemble(new Host(random));
+        Puller puller = parts.puller;
+        kernel.spawn(process, "apply", () -> apply.run(puller));
+        long unknown = world.faults().chance(30) ? world.faults().between(1, 8_000_000_000L) : 0;
+        kernel.at(unknown, () -> kernel.spawn(process, "members", this::membersBecomeKnown));
+        puller.start();
+        writer.start();
+    }
+
+    private void assemble(Host host) {
         writer = new Writer(
                 node.id(),
                 writerId,
                 manifest,
                 raft,
-                pool(Writer.WORKERS),
+                host.newScheduler("writer", Writer.WORKERS),
                 new Callbacks(Runnable::run),
                 WriterSettings.defaults());
-        AuthenticatedFetcher real = makeFetcher(health, random);
-        WatchedFetcher watched = new WatchedFetcher(this, world.variant().fetcher(real, node));
-        fetcher = watched;
-        Puller made = makePuller(members, health, real, watched, random);
-        puller = made;
-        probe = new PullProbe(made);
-        server = new FileServer(
-                credentials(),
-                manifest,
-                new CheckedServedFiles(node, files()),
-                members,
-                made::verifySoon,
-                (requester, toHold, awaitsLargeFiles) -> {
-                    toHold.stream().filter(FileToHold::isUpload).forEach(upload -> offered.add(upload.sha256()));
-                    return declinesUploads && toHold.stream().allMatch(FileToHold::isUpload)
-                            ? Collections.nCopies(toHold.size(), HoldAnswer.NOT_WANTED)
-                            : world.variant().hold(node, toHold, () -> made.hold(requester, toHold, awaitsLargeFiles));
-                },
-                new ServeCapacity(
-                        isSmall ? new ServeConfig(2, 2, 1) : ServeConfig.defaults(), incoming, outgoing, scheduler),
-                random.split());
-        apply.listen(application.after(world.variant().listener(made, node)), made);
-        makeClient(made, server.withInlineFiles(watched.watchingPeers(real), real::inlineCapacity), health, random);
-        kernel.spawn(process, "apply", () -> apply.run(made));
-        long unknown = world.faults().chance(30) ? world.faults().between(1, 8_000_000_000L) : 0;
-        kernel.at(unknown, () -> kernel.spawn(process, "members", this::membersBecomeKnown));
-        made.start();
-        writer.start();
+        barrier = host.own(new ReadBarrier(
+                raft::report, raft, manifest::appliedIndex, writer::awaitCurrent, host.newScheduler("reads", 1)));
+        nodeHealth = new NodeHealth(() -> true, writer::stalledFor, scheduler);
+        Membership members = membership(this::members, this::voters);
+        parts = new GroupFiles(
+                host,
+                new GroupFiles.Settings(
+                        config,
+                        isSmall ? SHORT_TIMEOUTS : FetchConfig.defaults(),
+                        resolver -> world.variant().relays(node) ? resolver : resolver::candidates,
+                        application,
+                        world.copies(),
+                        ""),
+                files(),
+                new GroupFiles.Log(manifest, writer, this::awaitBarrier, nodeHealth, Duration.ZERO),
+                new GroupFiles.Peers(
+                        members,
+                        members,
+                        world.variant()::hasOtherHistory,
+                        new Credentials(secrets, "simulated", GROUP, node.id()),
+                        world.network().transportOf(node, process),
+                        raft,
+                        incoming,
+                        new ServeCapacity(
+                                isSmall ? new ServeConfig(2, 2, 1) : ServeConfig.defaults(),
+                                incoming,
+                                outgoing,
+                                scheduler)),
+                new Checkers());
+        parts.peerHealth.olderBuilds(world.variant().olderBuilds());
+        probe = new PullProbe(parts.puller);
+        calls = new Calls(this, parts.replication);
+        parts.subscribe(() -> {
+            throw new CancellationException("The files are closed");
+        });
+        checkPuts();
     }
 
-    private VirtualScheduler pool(int workers) {
-        VirtualScheduler pool = new VirtualScheduler(kernel, process, workers);
-        pools.add(pool);
-        return pool;
+    /** Simulated threads and time, and randomness from the seed. */
+    private final class Host implements GroupFiles.Host {
+        private final SplittableRandom random;
+
+        Host(SplittableRandom random) {
+            this.random = random;
+        }
+
+        @Override
+        public <T extends AutoCloseable> T own(T part) {
+            owned.push(part);
+            return part;
+        }
+
+        @Override
+        public Scheduler scheduler() {
+            return scheduler;
+        }
+
+        @Override
+        public Scheduler newScheduler(String purpose, int maxWorkers) {
+            return own(new VirtualScheduler(kernel, process, maxWorkers));
+        }
+
+        @Override
+        public Executor events() {
+            return world.variant().eventThread(told -> kernel.spawn(process, "events", told));
+        }
+
+        @Override
+        public Callbacks callbacks() {
+            return new Callbacks(callback -> kernel.spawn(process, "callback", callback));
+        }
+
+        @Override
+        public InstantSource clock() {
+            return wallClock();
+        }
+
+        @Override
+        public RandomGenerator random() {
+            return random.split();
+        }
     }
 
-    private Membership membership(Consumer<Set<NodeId>> onVoters) {
+    /** Puts the checkers, and the bug of the {@link Variant}, between the parts. */
+    private final class Checkers implements GroupFiles.Wrappers {
+        private final Variant variant = world.variant();
+        private @Nullable WatchedFetcher watched;
+
+        @Override
+        public ManifestView pulledManifest(ManifestView view) {
+            return variant.manifestForPuller(view, node);
+        }
+
+        @Override
+        public PullerPeers pullerPeers(PullerPeers peers) {
+            watched = new WatchedFetcher(Life.this, variant.fetcher(peers.fetcher(), node));
+            return new PullerPeers(
+                    watched,
+                    watched.watching(variant.resolver(peers.resolver(), node)),
+                    peers.membership(),
+                    peers.routes());
+        }
+
+        @Override
+        public CompletableFuture<Void> opened(CompletableFuture<Void> session) {
+            return variant.opened(session.thenRun(() -> world.readers().compares(node)));
+        }
+
+        @Override
+        public FileSource servedFiles(LocalFiles served) {
+            return new CheckedServedFiles(node, served);
+        }
+
+        @Override
+        public FileServer.HoldHandler holdHandler(FileServer.HoldHandler handler) {
+            return (requester, toHold, awaitsLargeFiles) -> {
+                toHold.stream().filter(FileToHold::isUpload).forEach(upload -> offered.add(upload.sha256()));
+                return declinesUploads && toHold.stream().allMatch(FileToHold::isUpload)
+                        ? Collections.nCopies(toHold.size(), HoldAnswer.NOT_WANTED)
+                        : variant.hold(node, toHold, () -> handler.hold(requester, toHold, awaitsLargeFiles));
+            };
+        }
+
+        @Override
+        public WriteQuorum.Peers holders(WriteQuorum.Peers holders) {
+            return variant.holders(watched.watchingPeers(holders));
+        }
+
+        @Override
+        public Membership quorumMembers(Membership members) {
+            return membership(members::members, () -> {
+                Set<NodeId> voters = members.voters();
+                votersByRound
+                        .computeIfAbsent(manifest.round(), round -> new HashSet<>())
+                        .add(voters);
+                return voters;
+            });
+        }
+
+        @Override
+        public ManifestListener listener(Puller puller) {
+            return apply.watching(application.after(variant.listener(puller, node)), puller);
+        }
+    }
+
+    private static Membership membership(Supplier<Set<NodeId>> members, Supplier<Set<NodeId>> voters) {
         return new Membership() {
             @Override
             public Set<NodeId> members() {
-                return Life.this.members();
+                return members.get();
             }
 
             @Override
             public Set<NodeId> voters() {
-                Set<NodeId> voters = Life.this.voters();
-                onVoters.accept(voters);
-                return voters;
+                return voters.get();
             }
         };
     }
@@ -293,68 +404,10 @@ final class Life {
 
     private void membersBecomeKnown() {
         membersKnown = true;
-        Puller made = puller;
+        Puller made = puller();
         if (made != null) {
             made.topologyChanged();
         }
-    }
-
-    private AuthenticatedFetcher makeFetcher(PeerHealth health, SplittableRandom random) {
-        return new AuthenticatedFetcher(
-                credentials(),
-                world.network().transportOf(node, process),
-                isSmall
-                        ? new FetchConfig(
-                                Duration.ofSeconds(2),
-                                Duration.ofSeconds(3),
-                                Duration.ofSeconds(3),
-                                Duration.ofSeconds(20),
-                                Duration.ofMinutes(1))
-                        : FetchConfig.defaults(),
-                incoming,
-                health,
-                scheduler,
-                random.split());
-    }
-
-    private void makeClient(Puller made, WriteQuorum.Peers peers, PeerHealth health, SplittableRandom random) {
-        boolean relays = world.variant().relays(node);
-        health.olderBuilds(world.variant().olderBuilds());
-        WriteQuorum quorum = new WriteQuorum(
-                node.id(),
-                membership(voters -> votersByRound
-                        .computeIfAbsent(manifest.round(), round -> new HashSet<>())
-                        .add(voters)),
-                manifest,
-                world.variant().holders(peers),
-                health,
-                pool(WriteQuorum.WORKERS),
-                isSmall ? HOLD_TIMEOUT : FetchConfig.defaults().progressTimeout(),
-                relays,
-                NodeLog.of(node.id(), GROUP, scheduler));
-        quorum.requireSecondCopyWhile(removalNotice::isActive);
-        client = pool(LocalNode.WORKERS);
-        nodeHealth = new NodeHealth(() -> true, writer::stalledFor, scheduler);
-        LocalNode local = new LocalNode(
-                node.id(),
-                manifest,
-                files(),
-                made,
-                writer,
-                quorum,
-                new Forwarder(node.id(), membership(voters -> {}), peers, health, pool(Forwarder.WORKERS), relays),
-                nodeHealth,
-                world.copies(),
-                client,
-                new Callbacks(callback -> kernel.spawn(process, "callback", callback)),
-                wallClock());
-        barrier = new ReadBarrier(raft::report, raft, manifest::appliedIndex, writer::awaitCurrent, pool(1));
-        trash = new TrashRequests(local, files(), credentials(), raft, pool(1), new Random(random.nextLong()));
-        calls = new Calls(
-                this,
-                new LocalFileReplication(local, files(), this::awaitBarrier, trash, pool(LocalNode.BATCH_WORKERS)));
-        var unused = writer.opened().thenComposeAsync(opened -> writer.awaitCurrent(), client::executeSoon);
-        checkWrites(quorum);
     }
 
     private CompletableFuture<Void> awaitBarrier() {
@@ -374,9 +427,9 @@ final class Life {
     }
 
     /** Lets the puts time out, as the monitor of a group does. */
-    private void checkWrites(WriteQuorum quorum) {
-        stalledPut = quorum.check(Map.of());
-        scheduler.schedule(Duration.ofSeconds(1), () -> checkWrites(quorum));
+    private void checkPuts() {
+        stalledPut = parts.checkPuts(Map.of());
+        scheduler.schedule(Duration.ofSeconds(1), this::checkPuts);
     }
 
     /** The reason that the status of a real node would give for a put without progress. */
@@ -385,42 +438,13 @@ final class Life {
     }
 
     PeerHealth.Condition condition(NodeId peer) {
-        return Objects.requireNonNull(peerHealth, "The files are not open yet").condition(peer);
-    }
-
-    private CompletableFuture<?> endRound(long round) {
-        return writer.endRound(round).response();
-    }
-
-    private Puller makePuller(
-            Membership members,
-            PeerHealth health,
-            AuthenticatedFetcher real,
-            WatchedFetcher watched,
-            SplittableRandom random) {
-        PullerPeers peers = new PullerPeers(
-                watched,
-                watched.watching(
-                        world.variant().resolver(new OriginFirstResolver(node.id(), members, health), node), health),
-                members,
-                world.variant().relays(node) ? new Routes(node.id(), members, health, real, scheduler) : null);
-        PullerHost host = new PullerHost(
-                world.variant()
-                        .opened(writer.opened().thenRun(() -> world.readers().compares(node))),
-                application,
-                world.variant().eventThread(told -> kernel.spawn(process, "events", told)),
-                scheduler,
-                wallClock(),
-                random.split());
-        return new Puller(config, world.variant().manifestForPuller(manifest, node), files(), peers, host);
+        return Objects.requireNonNull(parts, "The files are not open yet")
+                .peerHealth
+                .condition(peer);
     }
 
     private InstantSource wallClock() {
         return () -> Instant.ofEpochMilli(node.wallClockMillis());
-    }
-
-    private Credentials credentials() {
-        return new Credentials(secrets, "simulated", GROUP, node.id());
     }
 
     LocalFiles files() {
@@ -486,7 +510,7 @@ final class Life {
 
     @Nullable
     Puller puller() {
-        return puller;
+        return parts == null ? null : parts.puller;
     }
 
     @Nullable
@@ -520,8 +544,7 @@ final class Life {
 
     /** Answers a request on a thread of its own; a server that is not there yet answers nothing. */
     void serve(ByteBuffer request, SimulatedExchange exchange) {
-        FileServer answering = server;
-        if (answering == null || serving >= (isSmall ? SERVING : MANY_THREADS)) {
+        if (parts == null || serving >= (isSmall ? SERVING : MANY_THREADS)) {
             exchange.breakOff();
             return;
         }
@@ -530,7 +553,7 @@ final class Life {
             boolean failed = true;
             try {
                 AnswerChannel channel = exchange.channelFor(kernel.current());
-                answering.serve(request, channel);
+                parts.fileServer.serve(request, channel);
                 failed = false;
             } catch (IOException e) {
                 kernel.note("answer failed", 0);
@@ -547,10 +570,10 @@ final class Life {
             return TermReport.encode(raft.report());
         }
         if (request.equals(RemovalNotice.REQUEST)) {
-            return removalNotice.renew();
+            return parts.removalNotice.renew();
         }
         try {
-            return trash.handle(StatusRequestProto.parseFrom(request));
+            return parts.trash.handle(StatusRequestProto.parseFrom(request));
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
@@ -587,7 +610,7 @@ final class Life {
     }
 
     void pause() {
-        Puller made = puller;
+        Puller made = puller();
         if (made != null) {
             world.variant().pause(made);
             paused = true;
@@ -600,7 +623,7 @@ final class Life {
     }
 
     void resume() {
-        Puller made = puller;
+        Puller made = puller();
         if (made != null) {
             paused = false;
             made.resume();
@@ -611,7 +634,7 @@ final class Life {
      * Drains, and checks that nothing is fetched. A paused node may begin to publish a kept file at any time. Blocks.
      */
     void drain(Duration timeout) {
-        Puller made = puller;
+        Puller made = puller();
         PullProbe probed = probe;
         if (made == null || probed == null || closing || !world.faults().areOn()) {
             return; // a machine that stood still may come to this long after pulling was resumed for good
@@ -632,20 +655,18 @@ final class Life {
     /** Drains the whole node as an operator does, and then resumes. Returns true if everything has finished. */
     boolean drainAll(Duration timeout) throws InterruptedException {
         try {
-            return calls.files().drain(server, timeout);
+            return calls.files().drain(parts.fileServer, timeout);
         } finally {
-            server.resume();
-            puller.resume();
+            parts.fileServer.resume();
+            parts.puller.resume();
         }
     }
 
     /** The Raft log has failed, as after an I/O error: only a restart helps. */
     void failLog() {
-        Puller made = puller;
-        FileServer answering = server;
-        if (made != null && answering != null) {
+        if (parts != null) {
             apply.failLog();
-            world.variant().logFailed(made, answering);
+            world.variant().logFailed(parts.puller, parts.fileServer);
         }
     }
 
@@ -665,43 +686,38 @@ final class Life {
     /** Ends as an application does that closes everything; then checks that nothing was left open. */
     void close() {
         closing = true;
-        if (calls != null) {
-            calls.files().close();
-            while (hasCalls()) {
-                kernel.pause(10_000_000);
-            }
-            barrier.close();
-        }
-        for (int i = pools.size() - 1; i >= 0; i--) {
-            pools.get(i).close();
-        }
-        Puller open = puller;
-        if (open != null) {
-            long begun = kernel.now();
-            open.close();
-            long took = kernel.now() - Math.max(begun, node.losesTimeUntil());
-            if (took > LONGEST_CLOSE_NANOS) {
-                world.checks()
-                        .violated(node, "closing the puller took " + took / 1_000_000 + " ms more than it had to");
-            }
+        while (!owned.isEmpty()) {
+            close(owned.pop());
         }
         apply.stop();
-        FileServer answering = server;
-        if (answering != null) {
-            answering.close();
-        }
         while (serving > 0) {
             kernel.pause(1_000_000); // as closing a Ratis server does
-        }
-        Fetcher asking = fetcher;
-        if (asking != null) {
-            asking.close();
         }
         LocalFiles opened = files;
         if (opened != null) {
             opened.close();
         }
         scheduler.close();
+    }
+
+    private void close(AutoCloseable part) {
+        long begun = kernel.now();
+        try {
+            part.close();
+        } catch (Exception e) {
+            throw new AssertionError(part + " did not close cleanly", e);
+        }
+        if (part instanceof LocalFileReplication) {
+            while (hasCalls()) {
+                kernel.pause(10_000_000);
+            }
+        } else if (part instanceof Puller) {
+            long took = kernel.now() - Math.max(begun, node.losesTimeUntil());
+            if (took > LONGEST_CLOSE_NANOS) {
+                world.checks()
+                        .violated(node, "closing the puller took " + took / 1_000_000 + " ms more than it had to");
+            }
+        }
     }
 
     NodeId id() {

@@ -24,7 +24,6 @@ import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.function.Supplier;
 
 /** Where a test may put something else in the place of a part: a part with a bug that the checkers have to find. */
 interface Variant {
@@ -202,6 +201,11 @@ interface Variant {
         return peers;
     }
 
+    /** True if the other nodes take the log of {@code member} for that of another history. */
+    default boolean hasOtherHistory(NodeId member) {
+        return false;
+    }
+
     default TrashLimits trash() {
         return TrashLimits.DEFAULT;
     }
@@ -233,7 +237,12 @@ interface Variant {
     }
 
     /** Surrounds the response of {@code node} to a hold request or an offer. */
-    default List<HoldAnswer> hold(SimulatedNode node, List<FileToHold> files, Supplier<List<HoldAnswer>> response) {
+    default List<HoldAnswer> hold(SimulatedNode node, List<FileToHold> files, Holding response)
+            throws InterruptedException {
         return response.get();
+    }
+
+    interface Holding {
+        List<HoldAnswer> get() throws InterruptedException;
     }
 }

@@ -124,7 +124,7 @@ final class WatchedFetcher implements Fetcher {
     }
 
     /** {@code resolver}, with a look at the order in which it names the peers. */
-    PeerResolver watching(PeerResolver resolver, PeerHealth health) {
+    PeerResolver watching(PeerResolver resolver) {
         return (origin, path) -> {
             if (node.world().counts().fails(Check.PAUSED_NODE_DOES_NOT_PULL, life.isPaused())) {
                 node.world().checks().violated(node, "it begins to pull " + path + " although pulling is paused");
@@ -133,7 +133,7 @@ final class WatchedFetcher implements Fetcher {
             // The probes of relays also find peers that cannot be reached, and pass no watch.
             boolean better = named.stream()
                     .anyMatch(peer ->
-                            !doubtful.contains(peer) && health.condition(peer) != PeerHealth.Condition.UNREACHABLE);
+                            !doubtful.contains(peer) && life.condition(peer) != PeerHealth.Condition.UNREACHABLE);
             if (!named.isEmpty()
                     && node.world().counts().fails(Check.HEALTHY_PEER_IS_FIRST, isInTrouble(named.get(0)))
                     && !node.world().counts().excuses(Excuse.OTHER_PEERS_FAILED_TOO, !better)) {

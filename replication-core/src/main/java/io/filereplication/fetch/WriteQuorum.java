@@ -28,7 +28,6 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
-import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -109,9 +108,7 @@ public final class WriteQuorum {
 
     private final NodeId self;
     private final Membership membership;
-    private volatile Supplier<CompletableFuture<?>> start = () -> CompletableFuture.completedFuture(null);
-    private volatile BooleanSupplier isVoterLeaving = () -> false;
-    private volatile BooleanSupplier isDrained = () -> false;
+    private final Conditions conditions;
     private final ManifestView manifest;
     private final Peers peers;
     private final PeerResolver order;
@@ -142,6 +139,20 @@ public final class WriteQuorum {
     }
 
     /**
+     * The states of this node that affect a put. The suppliers must not block.
+     *
+     * @param ready a put waits for this first, because it would fail at once while the members are unknown
+     * @param readyTimeout the limit of that wait; zero if a put does not wait
+     * @param isVoterLeaving while true, a quorum of one is raised to two
+     * @param isDrained while true, each put fails whose bytes the members would have to fetch from this node
+     */
+    public record Conditions(
+            CompletableFuture<?> ready,
+            Duration readyTimeout,
+            BooleanSupplier isVoterLeaving,
+            BooleanSupplier isDrained) {}
+
+    /**
      * Creates an instance without pending requests.
      *
      * @param self this node, which holds the files that it puts
@@ -159,8 +170,10 @@ public final class WriteQuorum {
             Scheduler scheduler,
             Duration progressTimeout,
             boolean isRelaying,
+            Conditions conditions,
             NodeLog log) {
         this.isRelaying = isRelaying;
+        this.conditions = conditions;
         this.self = self;
         this.log = log;
         this.membership = membership;
@@ -413,7 +426,7 @@ public final class WriteQuorum {
      *     quorum, or each reachable member has responded, or all needs have ended
      */
     public CompletableFuture<Void> hold(List<Need> needs) {
-        CompletableFuture<?> started = start.get();
+        CompletableFuture<?> started = awaitReady();
         return started.thenComposeAsync(
                         ready -> begin(needs), started.isDone() ? Runnable::run : scheduler::executeSoon)
                 .exceptionally(failure -> {
@@ -428,21 +441,11 @@ public final class WriteQuorum {
         return need.files.stream().anyMatch(wanted -> copies(need, voters) > localCopies(wanted, voters));
     }
 
-    /** Raises a quorum of one to two while {@code isVoterLeaving}, which must not block. */
-    public void requireSecondCopyWhile(BooleanSupplier isVoterLeaving) {
-        this.isVoterLeaving = isVoterLeaving;
-    }
-
-    /**
-     * While {@code isDrained} returns true, fails each put whose bytes the members would have to fetch from this node.
-     * The supplier must not block.
-     */
-    public void rejectPutsWhile(BooleanSupplier isDrained) {
-        this.isDrained = isDrained;
-    }
-
     private int copies(Need need, Set<NodeId> voters) {
-        if (need.isPut && need.copies == 1 && voters.size() > 1 && isVoterLeaving.getAsBoolean()) {
+        if (need.isPut
+                && need.copies == 1
+                && voters.size() > 1
+                && conditions.isVoterLeaving().getAsBoolean()) {
             return 2;
         }
         return need.copies > 0 ? need.copies : voters.size() / 2 + 1;
@@ -452,18 +455,15 @@ public final class WriteQuorum {
         return wanted.isHere && voters.contains(self) ? 1 : 0;
     }
 
-    /**
-     * Makes later calls of {@code hold} wait until {@code ready} completes, for at most {@code timeout}. A call would
-     * fail at once while the members are unknown.
-     */
-    public void awaitFirst(CompletableFuture<?> ready, Duration timeout) {
-        start = () -> {
-            CompletableFuture<Boolean> waited = ready.handle((value, failure) -> true);
-            if (!waited.isDone()) {
-                scheduler.schedule(timeout, () -> waited.complete(false));
-            }
-            return waited;
-        };
+    private CompletableFuture<?> awaitReady() {
+        if (conditions.readyTimeout().isZero()) {
+            return CompletableFuture.completedFuture(null);
+        }
+        CompletableFuture<Boolean> waited = conditions.ready().handle((value, failure) -> true);
+        if (!waited.isDone()) {
+            scheduler.schedule(conditions.readyTimeout(), () -> waited.complete(false));
+        }
+        return waited;
     }
 
     private CompletableFuture<Void> begin(List<Need> needs) {
@@ -940,7 +940,7 @@ public final class WriteQuorum {
 
     /** Fails the need if the file can no longer reach its quorum. */
     private void failIfQuorumImpossible(Wanted wanted) {
-        boolean isUnserved = wanted.need.isPut && isDrained.getAsBoolean();
+        boolean isUnserved = wanted.need.isPut && conditions.isDrained().getAsBoolean();
         boolean hasOwnTimeout = wanted.need.hasOwnTimeout.getAsBoolean();
         if (hasOwnTimeout && !membership.members().contains(self)) {
             return; // the need begins again when this node knows the voters

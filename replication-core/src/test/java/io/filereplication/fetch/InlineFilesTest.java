@@ -22,6 +22,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -138,6 +139,7 @@ class InlineFilesTest extends FetchFixture {
                 scheduler,
                 Duration.ofMinutes(1),
                 true,
+                new WriteQuorum.Conditions(new CompletableFuture<>(), Duration.ZERO, () -> false, () -> false),
                 NodeLog.of(ME, ServingNode.GROUP, scheduler));
         FileToHold fresh = newFile(CONTENT);
         FileToHold moved = newFile(CONTENT);

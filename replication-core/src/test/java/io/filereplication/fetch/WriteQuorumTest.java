@@ -52,6 +52,7 @@ class WriteQuorumTest {
     /** Runs once, when the voters are read next. */
     private Runnable afterReadOfVoters = () -> {};
 
+    private boolean isVoterLeaving;
     private final List<NodeId> requestedMembers = new ArrayList<>();
     private final Map<NodeId, Boolean> mayTrust = new HashMap<>();
     private final WriteQuorum quorum = new WriteQuorum(
@@ -63,6 +64,7 @@ class WriteQuorumTest {
             time,
             TIMEOUT,
             false,
+            new WriteQuorum.Conditions(new CompletableFuture<>(), Duration.ZERO, () -> isVoterLeaving, () -> false),
             NodeLog.of(SELF, GroupId.of("00000000-0000-0000-0000-000000000001"), time));
 
     private final class Group implements Membership {
@@ -636,7 +638,7 @@ class WriteQuorumTest {
     /** Otherwise the only copy could leave the group with that voter. */
     @Test
     void aPutOfOneCopyWaitsForASecondCopyWhileAVoterIsLeaving() {
-        quorum.requireSecondCopyWhile(() -> true);
+        isVoterLeaving = true;
         Need need = need(10, 1, false);
 
         var unused = quorum.hold(List.of(need));
