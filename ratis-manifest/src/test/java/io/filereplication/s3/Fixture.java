@@ -74,7 +74,10 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
         keys = Files.createTempFile(directory, "keys", "");
         Files.writeString(
                 keys,
-                profile("owner", "") + profile("reader", "access = read") + profile("clerk", "buckets = stock, spare"));
+                profile("owner", "")
+                        + profile("reader", "access = read")
+                        + profile("clerk", "buckets = stock, spare")
+                        + profile("auditor", "access = read\nbuckets = stock"));
         endpoint = settings.apply(
                         S3Endpoint.newBuilder(this, new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), keys)
                                 .setClock(() -> now)
