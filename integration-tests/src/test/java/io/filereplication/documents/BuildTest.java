@@ -29,6 +29,12 @@ class BuildTest {
     /** The tags of tests that an ordinary user's first tier leaves out. */
     private static final String OTHER_TAG = "@Tag\\(\"(?:long|root)\"\\)";
 
+    private static final String NEEDS_GCC = """
+            <skipped type="org.opentest4j.TestAbortedException"><![CDATA[org.opentest4j.TestAbortedException: \
+            Assumption failed: needs gcc
+            \tat org.junit.jupiter.api.Assumptions.assumeTrue(Assumptions.java:1)
+            ]]></skipped>""";
+
     @TempDir
     Path checkout;
 
@@ -108,6 +114,57 @@ class BuildTest {
                 .contains("1 min 01 s in the second");
     }
 
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void theScriptListsTheSkippedTestsOfEachStageButNotOfAnEarlierRun() throws Exception {
+        write("module/target/surefire-reports/TEST-a.DurabilityTest.xml", report("DurabilityTest", NEEDS_GCC));
+        write("reports/1/surefire-reports/TEST-a.OneTest.xml", report("OneTest", NEEDS_GCC));
+        write("reports/2/surefire-reports/TEST-a.OneTest.xml", report("OneTest", """
+                <skipped type="org.opentest4j.TestAbortedException"><![CDATA[org.opentest4j.TestAbortedException:\s
+                assumption was not met due to: [only root]\s
+                Expecting value to be true but was false
+                \tat a.OneTest.skips(OneTest.java:1)
+                ]]></skipped>"""));
+        write("reports/2/failsafe-reports/TEST-a.TwoIT.xml", report("TwoIT", "<skipped message=\"Not on Linux\"/>"));
+
+        runScript("test integration");
+
+        assertThat(checkout.resolve("output")).content().contains("""
+
+                        Skipped tests:
+                        OneTest.skips: [only root] Expecting value to be true but was false
+                        OneTest.skips: needs gcc
+                        TwoIT.skips: Not on Linux
+
+                        """);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"library, surefire, DurabilityTest", "integration, failsafe, RollingUpgradeIT"})
+    @EnabledOnOs(OS.LINUX)
+    void theScriptFailsIfARequiredTestIsSkipped(String stage, String plugin, String test) throws Exception {
+        assertThat(ReadmeTest.source(test)).contains("class " + test);
+        write("reports/2/" + plugin + "-reports/TEST-a." + test + ".xml", report(test, NEEDS_GCC));
+
+        runScript(stage, 1);
+
+        assertThat(checkout.resolve("output"))
+                .content()
+                .contains("FAILED: a required test was skipped: " + test + ".skips: needs gcc\n");
+    }
+
+    /** Returns a report in Surefire's format, with one test that passes and one that is skipped. */
+    private static String report(String test, String skipped) {
+        return """
+                <testsuite name="a.%1$s" tests="2" errors="0" skipped="1" failures="0">
+                  <testcase name="passes" classname="a.%1$s" time="0.1"/>
+                  <testcase name="skips(int)[1]" classname="a.%1$s" time="0.0">
+                    %2$s
+                  </testcase>
+                </testsuite>
+                """.formatted(test, skipped);
+    }
+
     /** A test with any other tag would run with the quick tests. */
     @Test
     void eachTagBelongsToATier() throws IOException {
@@ -171,8 +228,15 @@ class BuildTest {
         return false;
     }
 
-    /** Runs .ci/run as an ordinary user would, and returns its calls of a fake Maven and a fake .ci/example. */
     private List<String> runScript(String arguments) throws Exception {
+        return runScript(arguments, 0);
+    }
+
+    /**
+     * Runs .ci/run as an ordinary user would, and returns its calls of a fake Maven and a fake .ci/example. Call number
+     * N of Maven produces the files in {@code reports/N}.
+     */
+    private List<String> runScript(String arguments, int exitCode) throws Exception {
         Path calls = Files.writeString(checkout.resolve("calls"), "");
         Files.createDirectories(checkout.resolve("module/target"));
         writeScript(".ci/run", Documents.read(".ci/run"));
@@ -180,7 +244,12 @@ class BuildTest {
                 echo example "$@" >> calls
                 printf '%s\\n' '1000 first AnIT -' '500 first AnIT a' '61000 second AnIT b' >> module/target/processor-times
                 """);
-        writeScript("bin/mvn", "#!/bin/sh\necho \"$@\" >> calls\n");
+        writeScript("bin/mvn", """
+                #!/bin/sh
+                echo "$@" >> calls
+                reports=reports/$(grep -c . calls)
+                [ ! -d "$reports" ] || cp -R "$reports/." module/target
+                """);
         writeScript("bin/id", "#!/bin/sh\necho 1000\n");
         Path output = checkout.resolve("output");
         Process script = new ProcessBuilder("bash", "-c", "PATH=$PWD/bin:$PATH exec bash .ci/run " + arguments)
@@ -190,18 +259,21 @@ class BuildTest {
                 .start();
         try {
             assertThat(script.waitFor(2, TimeUnit.MINUTES)).isTrue();
-            assertThat(script.exitValue()).as(Files.readString(output)).isZero();
+            assertThat(script.exitValue()).as(Files.readString(output)).isEqualTo(exitCode);
         } finally {
             script.destroyForcibly();
         }
         return Files.readAllLines(calls);
     }
 
+    private Path write(String name, String text) throws IOException {
+        Path file = checkout.resolve(name);
+        Files.createDirectories(file.getParent());
+        return Files.writeString(file, text);
+    }
+
     private void writeScript(String name, String text) throws IOException {
-        Path script = checkout.resolve(name);
-        Files.createDirectories(script.getParent());
-        Files.writeString(script, text);
-        Files.setPosixFilePermissions(script, PosixFilePermissions.fromString("rwx------"));
+        Files.setPosixFilePermissions(write(name, text), PosixFilePermissions.fromString("rwx------"));
     }
 
     private static List<String> findInTests(String module, String regex) throws IOException {
