@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Hints;
 import io.filereplication.membership.GroupMembers;
 import io.filereplication.membership.LogIdentity;
 import java.util.Comparator;
@@ -22,7 +23,7 @@ import org.apache.ratis.protocol.RaftPeerId;
  * is forced.
  */
 public final class Following {
-    static final String CHANGE_YOURSELF = "Change the members of the file group (changeMembers)";
+    static final String CHANGE_YOURSELF = "Change the members of the file group " + Hints.CHANGE_MEMBERS;
     static final String CHANGING = "The leader of the file group is changing its members";
     /** The reason to keep a server that the application's group has. */
     public static final String STILL_MEMBER = "It is a member of the application's group: remove it there";

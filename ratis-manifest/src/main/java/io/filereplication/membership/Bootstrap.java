@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Hints;
 import io.filereplication.membership.Standing.Kind;
 import io.filereplication.status.MemberLog;
 import java.util.Collection;
@@ -84,7 +85,7 @@ final class Bootstrap {
                     self,
                     "This node is configured as a listener, but the group began with " + self + " as a voter, as "
                             + witness.get().id() + " confirms. Remove " + self
-                            + " from the group (changeMembers().remove), and start this node again");
+                            + " from the group " + Hints.REMOVE_MEMBER + ", and start this node again");
         }
         if (witness.isPresent()) {
             return Standing.lost(
@@ -229,21 +230,22 @@ final class Bootstrap {
                         "waits, because " + reply.id()
                                 + " has an older release, and cannot tell if this node has lost its log. Upgrade "
                                 + reply.id()
-                                + ", or start this node without joining (node.join, or setJoining with setPeer) if it is new")
+                                + ", or start this node without joining " + Hints.JOIN + " if it is new")
                 : waiting(
                         Code.AWAITING_LEADER,
                         List.of(reply.id()),
                         "waits until the group of " + reply.id()
                                 + " has a leader, because the log of this node may be lost. Start the"
-                                + " members that are down. If the quorum is permanently lost, recover a member that has its log");
+                                + " members that are down. If the quorum is permanently lost, " + Hints.RECOVER_MEMBER);
     }
 
     private Problem notAMember(MemberLog reply) {
         return Code.NOT_A_MEMBER
                 .problem(reply.id() + " has this group already, and " + self + " is not one of its members ("
                         + reply.members().stream().map(NodeId::value).sorted().collect(Collectors.joining(", "))
-                        + "): let this node join (node.join, or setJoining with setPeer). To add it manually instead, let it also list only itself, and add it on "
-                        + reply.id() + " (changeMembers().add)")
+                        + "): let this node join " + Hints.JOIN
+                        + ". To add it manually instead, let it also list only itself, and add it on "
+                        + reply.id() + " " + Hints.ADD_MEMBER)
                 .with("node", self);
     }
 }

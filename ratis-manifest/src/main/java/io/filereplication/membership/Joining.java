@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.log.Hints;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.JoinReply;
@@ -157,7 +158,8 @@ public final class Joining {
         } else if (reply.state().isEmpty()) {
             code = Code.MEMBER_TOO_OLD;
             reason = member
-                    + " has an older release that cannot add this node by itself: upgrade it, or add this node on a member (changeMembers().add)";
+                    + " has an older release that cannot add this node by itself: upgrade it, or add this node on a member "
+                    + Hints.ADD_MEMBER;
         } else {
             reason = member + " says: " + reply.state();
         }

@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Hints;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.MemberLog;
 import io.filereplication.status.MemberLog.Commit;
@@ -370,10 +371,10 @@ public final class LogIdentity {
         List<NodeId> others = reported(false);
         if (!others.isEmpty()) {
             problems.add(Code.SPLIT_BRAIN
-                    .problem(
-                            names(others) + (others.size() == 1 ? " belongs" : " belong")
-                                    + " to another history of this group: the group was recovered or bootstrapped twice. The two sides reject each other's votes and log entries."
-                                    + " Choose one history. On each node of the other history, move the Raft directory away, and let the node join (node.join, or setJoining with setPeer) or add it (changeMembers().add)")
+                    .problem(names(others) + (others.size() == 1 ? " belongs" : " belong")
+                            + " to another history of this group: the group was recovered or bootstrapped twice. The two sides reject each other's votes and log entries."
+                            + " Choose one history. On each node of the other history, move the Raft directory away, and let the node join "
+                            + Hints.JOIN + " or add it " + Hints.ADD_MEMBER)
                     .with("members", others));
         }
         List<NodeId> diverged = reported(true);
@@ -382,8 +383,8 @@ public final class LogIdentity {
                     .problem("The logs of this node and of " + names(diverged)
                             + " have diverged: a node has voted with a Raft"
                             + " directory that was restored from a copy, and each side may have changes that the other lacks."
-                            + " The two sides reject each other's votes and log entries. Choose one side, save the files of the other, and let its nodes join under new ids"
-                            + " (node.join, or setJoining with setPeer)")
+                            + " The two sides reject each other's votes and log entries. Choose one side, save the files of the other, and let its nodes join under new ids "
+                            + Hints.JOIN)
                     .with("members", diverged));
         }
         return problems;

@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Hints;
 import io.filereplication.manifest.Manifest;
 import java.util.ArrayList;
 import java.util.List;
@@ -36,7 +37,7 @@ public record MembershipReport(
         if (joining != null && enrollment != null && !enrollment.isListener() && waitsToBeAdded(enrollment)) {
             return Optional.of(
                     Code.JOINING.problem(
-                            "This node is not in a group yet. It waits until a member adds it (changeMembers().add),"
+                            "This node is not in a group yet. It waits until a member adds it " + Hints.ADD_MEMBER + ","
                                     + " because it may join (node.join) and"
                                     + " lists only itself (node.peers). To start a new group of one instead, remove node.join"));
         }
@@ -46,8 +47,7 @@ public record MembershipReport(
             return joining != null
                             && (participation.mayRejoin() || joining.problem().isPresent())
                     ? Code.JOINING.problem(removed + "It joins again").with("members", member)
-                    : Code.REMOVED.problem(
-                            removed + "Stop it, or let it join again (node.join, or setJoining with setPeer)");
+                    : Code.REMOVED.problem(removed + "Stop it, or let it join again " + Hints.JOIN);
         });
     }
 
@@ -117,10 +117,10 @@ public record MembershipReport(
         if (!absent.isEmpty()) {
             int voters = members.voters().size();
             problems.add(Code.NEVER_ADDED
-                    .problem(
-                            "The settings list " + LogIdentity.names(absent) + ", but this group of " + voters
-                                    + (voters == 1 ? " voter" : " voters")
-                                    + " has no such member, and keeps no files there. Let each listed node join (node.join, or setJoining with setPeer) with an empty Raft directory, or remove it from the list (node.peers)")
+                    .problem("The settings list " + LogIdentity.names(absent) + ", but this group of " + voters
+                            + (voters == 1 ? " voter" : " voters")
+                            + " has no such member, and keeps no files there. Let each listed node join " + Hints.JOIN
+                            + " with an empty Raft directory, or remove it from the list (node.peers)")
                     .with("members", absent));
         }
         return problems;
@@ -136,10 +136,10 @@ public record MembershipReport(
             boolean waits = settings.isListener()
                     && (joining == null || members.allAndListed().size() <= 1);
             return waits
-                    ? Optional.of(
-                            Code.LISTENER_ALONE.problem(
-                                    "This listener is in no group, and cannot bootstrap one. Add it as a listener on a member (changeMembers().add), or"
-                                            + " let it join (node.join, or setJoining with setPeer) with the voters in its list (node.peers)"))
+                    ? Optional.of(Code.LISTENER_ALONE.problem(
+                            "This listener is in no group, and cannot bootstrap one. Add it as a listener on a member "
+                                    + Hints.ADD_MEMBER + ", or let it join " + Hints.JOIN
+                                    + " with the voters in its list (node.peers)"))
                     : Optional.empty();
         }
         boolean isListener = members.peers(RaftPeerRole.LISTENER).contains(settings.self());
@@ -150,10 +150,9 @@ public record MembershipReport(
         }
         String role = isListener ? "listener" : "voter";
         return Optional.of(Code.ROLE_DIFFERS
-                .problem(
-                        "This node stays a " + role + ", although its settings have another role. Start it as a "
-                                + role + ". To change the role instead, remove " + self
-                                + " from the group (changeMembers().remove), and let this node join (node.join, or setJoining with setPeer)")
+                .problem("This node stays a " + role + ", although its settings have another role. Start it as a "
+                        + role + ". To change the role instead, remove " + self
+                        + " from the group " + Hints.REMOVE_MEMBER + ", and let this node join " + Hints.JOIN)
                 .with("node", self));
     }
 }

@@ -3,6 +3,7 @@ package io.filereplication.membership;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
+import io.filereplication.log.Hints;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -51,8 +52,8 @@ public record Standing(Kind kind, @Nullable Problem problem) {
 
     /** Returns the instructions that tell an operator how to replace a {@code LOST} node. */
     static String newId(NodeId self) {
-        return "remove " + self
-                + " from the group (changeMembers().remove), and let this node join under a new id (node.join, or setJoining with setPeer)";
+        return "remove " + self + " from the group " + Hints.REMOVE_MEMBER + ", and let this node join under a new id "
+                + Hints.JOIN;
     }
 
     /** The standing of {@code self} after it has lost its log or a part of it. */

@@ -5,6 +5,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem.Code;
 import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Hints;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.membership.FilteredCopies;
@@ -457,7 +458,7 @@ public final class MemberChange {
                 } catch (IOException e) {
                     if (deadline.isOver()) {
                         String reason = joining.getId() + " does not answer at " + Reasons.of(e)
-                                + ". Start it without members (node.join, or setJoining with setPeer), or correct the address";
+                                + ". Start it without members " + Hints.JOIN + ", or correct the address";
                         throw failure(
                                 Kind.NOT_READY, reason, "", new ProblemException(Code.NOT_A_MEMBER.problem(reason), e));
                     }
@@ -530,7 +531,7 @@ public final class MemberChange {
                     .map(path -> ". No member has sent " + path + ". If only " + leaving + " had it, start " + leaving
                             + " again while the members list its old address (node.peers), or give up the file and remove "
                             + leaving
-                            + " by force (changeMembers().force().remove)")
+                            + " by force " + Hints.FORCE_REMOVAL)
                     .orElse("");
         }
 

@@ -11,6 +11,7 @@ import io.filereplication.client.GroupFiles;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Hints;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
@@ -188,8 +189,8 @@ final class RatisGroup implements MemberChange.Group {
             throw rejected(
                     Kind.NOT_READY,
                     Code.NOT_A_MEMBER.problem(
-                            self + " at " + joining.getAddress()
-                                    + " has a group of its own: start it without members (node.join, or setJoining with setPeer) and with an empty Raft directory"));
+                            self + " at " + joining.getAddress() + " has a group of its own: start it without members "
+                                    + Hints.JOIN + " and with an empty Raft directory"));
         }
         // The role of a node with a log is that of an old configuration, and says nothing about its settings.
         boolean isListener = info.getRoleInfoProto().getRole() == RaftPeerRole.LISTENER;

@@ -7,6 +7,7 @@ import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.disk.Disk.Space;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.log.Hints;
 import io.filereplication.log.Reasons;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -152,7 +153,8 @@ public final class DiskProbe {
     /** Never blocks. */
     public Optional<Problem> problem() {
         String sentence = "The storage root " + root + " is not the one that this node had before. If its volume is"
-                + " not mounted, stop the node and mount it. Otherwise accept this root (acceptManifestAsync)";
+                + " not mounted, stop the node and mount it. Otherwise accept this root (" + Hints.ACCEPT_MANIFEST
+                + ")";
         return toAccept == null ? Optional.empty() : Optional.of(Code.ROOT_REPLACED.problem(sentence));
     }
 }

@@ -1,6 +1,7 @@
 package io.filereplication.status;
 
 import io.filereplication.Problem.Code;
+import io.filereplication.log.Hints;
 import io.filereplication.log.Reasons;
 import io.filereplication.time.Ticker;
 import io.filereplication.time.WorkerFailure;
@@ -166,7 +167,8 @@ public final class RaftHealth {
                             "Ratis has closed the group after a failure, or because the group has removed this node: see the log of this process, then restart this node")
                     : found(
                             Code.REMOVED.problem(
-                                    "This node is not a member any more: stop it, or restart it and add it again (changeMembers().add)"),
+                                    "This node is not a member any more: stop it, or restart it and add it again "
+                                            + Hints.ADD_MEMBER),
                             false);
         }
         noteLeader(division.getInfo());
@@ -190,7 +192,8 @@ public final class RaftHealth {
 
     io.filereplication.Problem noLeader(String when, RaftServer.Division division) {
         String advice = division.getRaftConf().getCurrentPeers().isEmpty()
-                ? "this node is not in a group yet. Unless it is joining by itself, add it on a member (changeMembers().add)"
+                ? "this node is not in a group yet. Unless it is joining by itself, add it on a member "
+                        + Hints.ADD_MEMBER
                 : electionObstacle
                         .get()
                         .orElse("check that a majority of the members is running, and that this node can reach them");

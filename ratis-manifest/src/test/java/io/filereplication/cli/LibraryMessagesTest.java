@@ -3,8 +3,10 @@ package io.filereplication.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.cli.console.Streams;
+import io.filereplication.log.Hints;
 import java.io.IOException;
 import java.io.InputStream;
+import java.lang.reflect.Field;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -81,12 +83,10 @@ class LibraryMessagesTest {
         }
     }
 
-    @Test
-    void noStringOfTheLibraryNamesACommandOrAnOption() throws IOException {
-        List<Path> sources;
+    private static List<Path> sourcesOfLibrary() throws IOException {
         try (Stream<Path> core = Files.walk(CORE);
                 Stream<Path> manifest = Files.walk(MANIFEST)) {
-            sources = Stream.concat(core, manifest)
+            return Stream.concat(core, manifest)
                     .filter(file -> file.toString().endsWith(".java"))
                     .filter(file ->
                             !file.startsWith(MANIFEST.resolve("cli")) && !file.startsWith(MANIFEST.resolve("node")))
@@ -94,12 +94,28 @@ class LibraryMessagesTest {
                     .filter(file -> !file.endsWith("config/NodeKeys.java") && !file.endsWith("plugin/NodeServer.java"))
                     .toList();
         }
+    }
 
-        assertThat(offendingStrings(sources, OF_FR))
+    @Test
+    void noStringOfTheLibraryNamesACommandOrAnOption() throws IOException {
+        assertThat(offendingStrings(sourcesOfLibrary(), OF_FR))
                 // Programs show raftProblem() to operators as it is, so it names both the command and the method.
                 .filteredOn(text -> !text.contains("('fr status', or members().nodes)"))
-                .as("Name the way out in the terms of the API, and add the command to Advice")
+                .as("Name the way out in the terms of the API in Hints, and add the command to Advice")
                 .isEmpty();
+    }
+
+    /** A copy can be reworded, and then Advice no longer finds it. */
+    @Test
+    void noMessageHasACopyOfAHint() throws Exception {
+        List<String> hints = new ArrayList<>();
+        for (Field hint : Hints.class.getFields()) {
+            hints.add(Pattern.quote((String) hint.get(null)));
+        }
+
+        assertThat(offendingStrings(sourcesOfLibrary(), Pattern.compile(String.join("|", hints))))
+                .hasSameSizeAs(hints)
+                .allMatch(text -> text.startsWith("Hints.java: "));
     }
 
     @ParameterizedTest

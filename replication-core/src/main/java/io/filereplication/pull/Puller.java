@@ -17,6 +17,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.log.Closer;
+import io.filereplication.log.Hints;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.store.PullStore;
@@ -680,7 +681,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 .findFirst()
                 .map(first -> "Deleted files that cannot be removed from this disk: "
                         + (all.size() >= PullStore.MAX_UNDELETED ? "at least " : "") + all.size() + ", such as "
-                        + first.getKey() + ". " + first.getValue() + ". Then start a scan (runCatchUp)");
+                        + first.getKey() + ". " + first.getValue() + ". Then start a scan " + Hints.CATCH_UP);
     }
 
     @Override

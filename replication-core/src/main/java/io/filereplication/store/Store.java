@@ -19,6 +19,7 @@ import io.filereplication.disk.OpenBytes;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.disk.PartialFiles;
 import io.filereplication.disk.Trees;
+import io.filereplication.log.Hints;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.time.Scheduler;
@@ -420,7 +421,7 @@ public final class Store implements LocalFiles {
                     Note.DISTRUST,
                     reason
                             + ": the Raft directory was lost or restored, or belongs to another cluster. No file is removed"
-                            + " here until the manifest is accepted with acceptManifestAsync (noticed at "
+                            + " here until the manifest is accepted with " + Hints.ACCEPT_MANIFEST + " (noticed at "
                             + Instant.ofEpochMilli(parts.now()) + ")"));
         }
     }

@@ -1,6 +1,7 @@
 package io.filereplication.node.control;
 
 import io.filereplication.Problem;
+import io.filereplication.log.Hints;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 
@@ -24,15 +25,15 @@ public final class Advice {
     }
 
     private static String withCommands(String sentence) {
-        return sentence.replace("(node.join, or setJoining with setPeer)", "(--join)")
+        return sentence.replace(Hints.JOIN, "(--join)")
                 .replace("(setJoining)", "(--join)") // from a member of an earlier release
-                .replace("(changeMembers().add)", "('fr member add')")
-                .replace("(changeMembers().remove)", "('fr member remove')")
-                .replace("(changeMembers().force().remove)", "('fr member remove --force')")
-                .replace("(changeMembers)", "('fr member add' or 'fr member remove')")
-                .replace("recover a member that has its log", "recover a member that has its log ('fr member recover')")
-                .replace("(runCatchUp)", "('fr catch-up')")
-                .replace("acceptManifestAsync", "'fr verify --accept'");
+                .replace(Hints.ADD_MEMBER, "('fr member add')")
+                .replace(Hints.REMOVE_MEMBER, "('fr member remove')")
+                .replace(Hints.FORCE_REMOVAL, "('fr member remove --force')")
+                .replace(Hints.CHANGE_MEMBERS, "('fr member add' or 'fr member remove')")
+                .replace(Hints.RECOVER_MEMBER, Hints.RECOVER_MEMBER + " ('fr member recover')")
+                .replace(Hints.CATCH_UP, "('fr catch-up')")
+                .replace(Hints.ACCEPT_MANIFEST, "'fr verify --accept'");
     }
 
     /** Returns the advice for which the API has no single method. */

@@ -1,0 +1,20 @@
+package io.filereplication.log;
+
+/**
+ * The phrases with which the library's messages name a way out in the terms of the API. For an operator, the class
+ * {@code Advice} replaces each with a command of {@code fr}.
+ *
+ * <p>Members send their messages to each other. If you reword a phrase, {@code Advice} must still replace the old one.
+ */
+public final class Hints {
+    public static final String JOIN = "(node.join, or setJoining with setPeer)";
+    public static final String ADD_MEMBER = "(changeMembers().add)";
+    public static final String REMOVE_MEMBER = "(changeMembers().remove)";
+    public static final String FORCE_REMOVAL = "(changeMembers().force().remove)";
+    public static final String CHANGE_MEMBERS = "(changeMembers)";
+    public static final String RECOVER_MEMBER = "recover a member that has its log";
+    public static final String CATCH_UP = "(runCatchUp)";
+    public static final String ACCEPT_MANIFEST = "acceptManifestAsync";
+
+    private Hints() {}
+}
