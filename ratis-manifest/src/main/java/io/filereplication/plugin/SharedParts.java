@@ -28,7 +28,9 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -60,7 +62,7 @@ final class SharedParts implements AutoCloseable {
     final BandwidthLimits<NodeId> incoming;
     final BandwidthLimits<NodeId> outgoing;
     final ServeCapacity capacity;
-    /** Sends the responses to peers. Rejects a task if all threads are busy. */
+    /** Sends the responses to peers. If all threads are busy, the caller waits for the next free one. */
     final ThreadPoolExecutor responders;
     /** The threads of all groups' schedulers. An idle group has none. */
     final SharedThreads groupThreads;
@@ -146,17 +148,33 @@ final class SharedParts implements AutoCloseable {
         }
     }
 
-    /**
-     * Creates one thread for each concurrent response. No response waits for a thread: an excess one runs on Ratis's
-     * thread.
-     */
+    /** Creates one thread for each permit of {@link ServeCapacity}. */
     private static ThreadPoolExecutor newResponders(String name, int threads) {
         AtomicInteger created = new AtomicInteger();
-        return new ThreadPoolExecutor(0, threads, 30, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> {
+        ThreadFactory daemons = task -> {
             Thread thread = new Thread(task, name + created.incrementAndGet());
             thread.setDaemon(true);
             return thread;
-        });
+        };
+        return new ThreadPoolExecutor(
+                0, threads, 30, TimeUnit.SECONDS, new SynchronousQueue<>(), daemons, SharedParts::awaitResponder);
+    }
+
+    /**
+     * Blocks one of Ratis's few threads, but only briefly, because some permits have a short timeout. If that thread
+     * sent the response itself, a peer that never reads could keep it.
+     */
+    private static void awaitResponder(Runnable response, ThreadPoolExecutor responders) {
+        try {
+            while (!responders.isShutdown()) {
+                if (responders.getQueue().offer(response, 100, TimeUnit.MILLISECONDS)) {
+                    return;
+                }
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+        throw new RejectedExecutionException("The server is closing");
     }
 
     /**

@@ -87,7 +87,7 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
         try {
             responders.execute(response);
         } catch (RejectedExecutionException | OutOfMemoryError e) {
-            // All threads are busy, the plugin is closed, or the process cannot create another thread.
+            // The plugin is closed, or the process cannot create another thread.
             response.run();
         }
         return 0;

@@ -30,6 +30,7 @@ import io.filereplication.time.ThreadScheduler;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.workaround.HostNames;
 import java.io.IOException;
+import java.io.InterruptedIOException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
@@ -47,6 +48,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
@@ -68,7 +70,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Checks which threads of a real Ratis server do the work while a peer fetches a file. */
-@Tag("long")
+@Tag("slow")
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
 class ServingThreadsTest {
     private static final NodeId CLIENT = NodeId.of("n1");
@@ -77,6 +79,9 @@ class ServingThreadsTest {
     private static final RaftGroupId GROUP = RaftGroupId.valueOf(ServingNode.GROUP.value());
     private static final String RESPONDER = "n2-answer-";
     private static final String KEEP_ALIVE_SENDER = "n2-serve";
+    /** The size of a node's request pool. */
+    private static final int RATIS_THREADS = 4;
+
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
     /** A busy machine can delay a keep-alive for longer than the default timeouts allow. */
     private static final FetchConfig FETCH = new FetchConfig(
@@ -99,6 +104,10 @@ class ServingThreadsTest {
     private final Set<String> reading = ConcurrentHashMap.newKeySet();
     private final Set<String> sending = ConcurrentHashMap.newKeySet();
     private final CountDownLatch keepAliveIsSent = new CountDownLatch(1);
+    private final AtomicInteger requestsOnRatissThreads = new AtomicInteger();
+    private final AtomicInteger abortedWrites = new AtomicInteger();
+    /** While this is set, the senders of new requests never read their responses. */
+    private volatile boolean peersStopReading;
 
     @AfterEach
     void close() {
@@ -108,6 +117,7 @@ class ServingThreadsTest {
 
     /** The first read waits for a keep-alive, which a slow machine would also cause. */
     @Test
+    @Tag("long")
     void onlyTheMapOfGroupsIsReadOnRatissEventLoop() throws Exception {
         byte[] content = SampleFiles.content(1, 9 << 20);
         FileEntry entry = SampleFiles.entry("f", 5, SERVER, content);
@@ -115,7 +125,7 @@ class ServingThreadsTest {
         files.put(entry, content);
         files.onRead((path, position) -> {
             see(reading);
-            awaitUninterruptibly(keepAliveIsSent);
+            awaitOrInterrupt(keepAliveIsSent);
         });
         try (SharedParts shared = shared(new RaftProperties());
                 FileServer fileServer = fileServer(shared);
@@ -133,6 +143,7 @@ class ServingThreadsTest {
     }
 
     @Test
+    @Tag("long")
     void anIdleNodeFollowsItsSecretsFileWithOneThread(@TempDir Path temporary) throws Exception {
         Path file = Files.createTempFile(temporary, "secrets", "");
         Files.writeString(file, "k:" + "ab".repeat(32));
@@ -161,8 +172,9 @@ class ServingThreadsTest {
                 .toList();
     }
 
-    /** Ratis has 32 threads for responses, and the application's properties decide on their number. */
+    /** Ratis has 32 threads for responses by default, and the application's properties decide on their number. */
     @Test
+    @Tag("long")
     void moreFilesAreSentAtOnceThanRatisHasThreads() throws Exception {
         RaftProperties properties = new RaftProperties();
         FileReplicationConfigKeys.Serve.setTransfers(properties, 48);
@@ -174,7 +186,7 @@ class ServingThreadsTest {
         files.put(entry, content);
         files.onRead((path, position) -> {
             allAreRead.countDown();
-            awaitUninterruptibly(allAreRead);
+            awaitOrInterrupt(allAreRead);
         });
         ExecutorService callers = Executors.newFixedThreadPool(fetches);
         try (SharedParts shared = shared(properties);
@@ -196,7 +208,43 @@ class ServingThreadsTest {
         }
     }
 
-    private static void awaitUninterruptibly(CountDownLatch latch) {
+    /** A burst occupies all responders for a moment, and the requests that arrive meanwhile never take their bytes. */
+    @Test
+    void peersThatNeverReadDoNotDelayTheOthers() throws Exception {
+        byte[] content = SampleFiles.content(1, 10);
+        FileEntry entry = SampleFiles.entry("f", 5, SERVER, content);
+        manifest.register(entry);
+        files.put(entry, content);
+        CountDownLatch burst = new CountDownLatch(1);
+        ExecutorService callers = Executors.newCachedThreadPool();
+        try (SharedParts shared = shared(new RaftProperties());
+                FileServer fileServer = fileServer(shared);
+                RaftServer server = server(shared, fileServer);
+                AuthenticatedFetcher deaf = fetcher(CLIENT);
+                AuthenticatedFetcher other = fetcher(OTHER_CLIENT)) {
+            server.start();
+            fetch(deaf, entry, content); // opens the session
+            for (int i = 0; i < shared.responders.getMaximumPoolSize(); i++) {
+                shared.responders.execute(() -> awaitOrInterrupt(burst));
+            }
+            int requests = requestsOnRatissThreads.get() + RATIS_THREADS;
+            peersStopReading = true;
+            for (int i = 0; i < RATIS_THREADS; i++) {
+                var unused = callers.submit(() -> fetch(deaf, entry, content));
+            }
+            await().atMost(TIMEOUT).until(() -> requestsOnRatissThreads.get() == requests);
+            peersStopReading = false;
+            burst.countDown();
+
+            fetch(other, entry, content);
+
+            assertThat(abortedWrites).as("stalled writes that had to end first").hasValue(0);
+        } finally {
+            callers.shutdownNow();
+        }
+    }
+
+    private static void awaitOrInterrupt(CountDownLatch latch) {
         try {
             assertThat(latch.await(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).isTrue();
         } catch (InterruptedException e) {
@@ -276,6 +324,7 @@ class ServingThreadsTest {
         serving.add(ServingNode.GROUP, fileServer);
         RaftProperties properties = new RaftProperties();
         RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
+        RaftServerConfigKeys.DataStream.setAsyncRequestThreadPoolSize(properties, RATIS_THREADS);
         RaftServerConfigKeys.setStorageDir(properties, List.of(directory.toFile()));
         GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
         GrpcConfigKeys.Server.setPort(properties, port(peer.getAddress()));
@@ -285,7 +334,11 @@ class ServingThreadsTest {
         RaftServerConfigKeys.DataStream.setServerApiResolver(parameters, request -> {
             see(resolving);
             DataStreamApi resolved = serving.resolve(request);
-            return (message, stream) -> resolved.transferTo(message, new Seen(stream));
+            return (message, stream) -> {
+                Seen seen = new Seen(stream, peersStopReading);
+                requestsOnRatissThreads.incrementAndGet();
+                return resolved.transferTo(message, seen);
+            };
         });
         return RaftServer.newBuilder()
                 .setServerId(peer.getId())
@@ -303,9 +356,11 @@ class ServingThreadsTest {
     /** Wraps the stream to the peer and records the threads that write to it. */
     private final class Seen implements WritableByteChannel {
         private final WritableByteChannel stream;
+        private final boolean isNeverRead;
 
-        Seen(WritableByteChannel stream) {
+        Seen(WritableByteChannel stream, boolean isNeverRead) {
             this.stream = stream;
+            this.isNeverRead = isNeverRead;
         }
 
         @Override
@@ -314,7 +369,17 @@ class ServingThreadsTest {
             if (!Thread.currentThread().getName().contains(RESPONDER)) {
                 keepAliveIsSent.countDown();
             }
+            if (isNeverRead) {
+                blockUntilAborted();
+            }
             return stream.write(message);
+        }
+
+        /** As Ratis's stream does when the socket's buffers are full. */
+        private void blockUntilAborted() throws InterruptedIOException {
+            awaitOrInterrupt(new CountDownLatch(1));
+            abortedWrites.incrementAndGet();
+            throw new InterruptedIOException("The write was aborted");
         }
 
         @Override
