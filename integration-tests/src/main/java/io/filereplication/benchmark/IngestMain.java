@@ -32,6 +32,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
@@ -81,7 +82,7 @@ final class IngestMain {
         RaftProperties properties = properties(directory, self);
         Server server = switch (IngestGroup.Kind.valueOf(args[1])) {
             case PLUGIN -> new Plugin(directory, self, RaftGroup.valueOf(GROUP, peers), properties);
-            case RATIS -> new RatisChain(directory.resolve("files"), self, GROUP, peers, properties);
+            case RATIS -> new RatisChain(directory.resolve("files"), self, GROUP, peers, properties, new Parameters());
         };
         IngestMain main = new IngestMain(directory, server);
         MemoryPeaks memory = new MemoryPeaks();

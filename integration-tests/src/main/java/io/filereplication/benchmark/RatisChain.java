@@ -3,6 +3,7 @@ package io.filereplication.benchmark;
 import io.filereplication.Sha256;
 import io.filereplication.log.Closer;
 import java.io.IOException;
+import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
@@ -21,9 +22,11 @@ import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.client.api.DataStreamOutput;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.io.StandardWriteOption;
+import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.DataStreamReply;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftClientRequest;
@@ -38,8 +41,9 @@ import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * The alternative of the benchmark {@code ingest}: a server without the plugin, which sends files with Ratis's write
- * stream along a chain that starts at this server. Each server hashes, syncs and renames each file.
+ * The alternative of the benchmarks {@code ingest} and {@code footprint}: a server without the plugin, which sends
+ * files with Ratis's write stream along a chain that starts at this server. Each server hashes, syncs and renames each
+ * file.
  */
 final class RatisChain implements IngestMain.Server {
     private static final int MAX_BYTES_IN_FLIGHT = 16 << 20;
@@ -48,11 +52,19 @@ final class RatisChain implements IngestMain.Server {
     private final RaftServer.Division division;
     private final RaftClient client;
     private final RoutingTable chain;
+    private final boolean hasTls;
     private volatile int packetBytes = 1 << 20;
 
-    RatisChain(Path files, RaftPeer self, RaftGroupId id, List<RaftPeer> peers, RaftProperties properties)
+    RatisChain(
+            Path files,
+            RaftPeer self,
+            RaftGroupId id,
+            List<RaftPeer> peers,
+            RaftProperties properties,
+            Parameters parameters)
             throws IOException {
         this.files = Files.createDirectories(files);
+        hasTls = NettyConfigKeys.DataStream.Client.tlsConf(parameters) != null;
         RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
         // The last packet waits for the fsyncs of a large file on all servers.
         RaftClientConfigKeys.DataStream.setRequestTimeout(properties, TimeDuration.ONE_MINUTE);
@@ -61,6 +73,7 @@ final class RatisChain implements IngestMain.Server {
                 .setServerId(self.getId())
                 .setGroup(group)
                 .setProperties(properties)
+                .setParameters(parameters)
                 .setStateMachine(new Receiver(files))
                 .build();
         server.start();
@@ -68,6 +81,7 @@ final class RatisChain implements IngestMain.Server {
         client = RaftClient.newBuilder()
                 .setRaftGroup(group)
                 .setProperties(properties)
+                .setParameters(parameters)
                 .setPrimaryDataStreamServer(self)
                 .build();
         RoutingTable.Builder routes = RoutingTable.newBuilder();
@@ -86,11 +100,13 @@ final class RatisChain implements IngestMain.Server {
 
     @Override
     public boolean isReady(RaftPeerId leader) {
-        return leader.equals(division.getInfo().getLeaderId())
-                && division.getInfo().getLastAppliedIndex() >= 0;
+        return leader.equals(division.getInfo().getLeaderId()) && hasAppliedAnEntry();
     }
 
-    /** Always sends regions of the file, which Ratis need not copy. */
+    boolean hasAppliedAnEntry() {
+        return division.getInfo().getLastAppliedIndex() >= 0;
+    }
+
     @Override
     public void put(String name, Path source, boolean isStream) throws IOException {
         DataStreamOutput out = client.getDataStreamApi().stream(StandardCharsets.UTF_8.encode(name), chain);
@@ -100,8 +116,7 @@ final class RatisChain implements IngestMain.Server {
             if (inFlight.size() == MAX_BYTES_IN_FLIGHT / packetBytes) {
                 requireSuccess(inFlight.remove().join());
             }
-            inFlight.add(out.writeAsync(
-                    source.toFile(), offset, Math.min(packetBytes, size - offset), StandardWriteOption.FLUSH));
+            inFlight.add(send(out, source, offset, Math.min(packetBytes, size - offset)));
         }
         inFlight.add(out.closeAsync());
         for (CompletableFuture<DataStreamReply> reply : inFlight) {
@@ -110,6 +125,18 @@ final class RatisChain implements IngestMain.Server {
         RaftClientReply commit = out.getRaftClientReplyFuture().join();
         if (!commit.isSuccess()) {
             throw new IOException("Ratis did not commit " + name, commit.getException());
+        }
+    }
+
+    /** Sends a region of the file, which Ratis need not copy. Netty's TLS accepts only buffers. */
+    private CompletableFuture<DataStreamReply> send(DataStreamOutput out, Path source, long offset, long length)
+            throws IOException {
+        if (!hasTls) {
+            return out.writeAsync(source.toFile(), offset, length, StandardWriteOption.FLUSH);
+        }
+        try (InputStream in = Files.newInputStream(source)) {
+            in.skipNBytes(offset);
+            return out.writeAsync(ByteBuffer.wrap(in.readNBytes((int) length)), StandardWriteOption.FLUSH);
         }
     }
 
