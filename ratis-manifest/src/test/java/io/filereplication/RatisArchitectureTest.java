@@ -244,6 +244,7 @@ class RatisArchitectureTest {
                         "changes the whole JVM",
                         call -> Set.of(
                                                 "java.lang.System.setProperty",
+                                                "java.lang.System.getProperties",
                                                 "java.lang.System.setProperties",
                                                 "java.lang.System.clearProperty",
                                                 "java.lang.System.setIn",

@@ -76,7 +76,11 @@ public final class Main {
     public static void main(String[] args) {
         // The log repeats settings and names, too.
         System.setErr(Streams.escaping(System.err));
-        configureLog(args);
+        boolean node = args.length > 0 && args[0].equals("node");
+        configureLog(node, List.of(args).contains("--verbose"));
+        if (node) {
+            limitNetty();
+        }
         // Output is always UTF-8, whatever the locale, because scripts pass the names back.
         Streams streams =
                 new Streams(System.in, utf8(System.out), utf8(Streams.unfiltered(System.err)), isOnTerminal());
@@ -118,9 +122,7 @@ public final class Main {
     }
 
     /** Configures logging. Must run before the first logger is created. Keeps the user's own settings. */
-    private static void configureLog(String[] args) {
-        boolean node = args.length > 0 && args[0].equals("node");
-        boolean verbose = List.of(args).contains("--verbose");
+    private static void configureLog(boolean node, boolean verbose) {
         set("defaultLogLevel", verbose ? "debug" : node ? "info" : "off");
         if (!verbose && !node) {
             return; // the rest would take a tenth of a command's run time
@@ -150,6 +152,19 @@ public final class Main {
 
     private static void set(String name, String value) {
         System.getProperties().putIfAbsent("org.slf4j.simpleLogger." + name, value);
+    }
+
+    /**
+     * Limits the event loops and the memory pools that the whole JVM shares, which Netty sizes by the number of
+     * processors. Must run before Netty is loaded. Keeps the user's own settings.
+     */
+    private static void limitNetty() {
+        if (Runtime.getRuntime().availableProcessors() <= 2) {
+            return; // the defaults are four or less
+        }
+        for (String name : List.of("eventLoopThreads", "allocator.numDirectArenas", "allocator.numHeapArenas")) {
+            System.getProperties().putIfAbsent("org.apache.ratis.thirdparty.io.netty." + name, "4");
+        }
     }
 
     /** Runs one command and returns its exit code. */

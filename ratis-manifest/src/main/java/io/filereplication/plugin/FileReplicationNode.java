@@ -628,6 +628,10 @@ public final class FileReplicationNode implements AutoCloseable {
             // A leader of Ratis 3.3.0 spins between two heartbeats to an unreachable member, until that counts as slow.
             // Idle members then count as slow too, which could mislead an application's state machine.
             settings.setIfUnset(RaftServerConfigKeys.Rpc.SLOWNESS_TIMEOUT_KEY, "100ms");
+            // A node whose properties name the data stream's type has no other user of that stream either.
+            settings.setIfUnset(NettyConfigKeys.DataStream.Server.BOSS_GROUP_SIZE_KEY, "1");
+            // These threads only pass requests on to our own, and Ratis would keep 32 of them.
+            settings.setIfUnset(RaftServerConfigKeys.DataStream.ASYNC_REQUEST_THREAD_POOL_SIZE_KEY, "4");
             if (!Epoll.isAvailable()) {
                 // As with noexec on the temporary directory. Ratis would fall back too, but with a stack trace in the
                 // log.

@@ -115,6 +115,8 @@ final class OwnedServer {
             // Each event loop keeps 4 MiB of direct memory, and Ratis would start four for each processor.
             own.setIfUnset(NettyConfigKeys.DataStream.Server.WORKER_GROUP_SIZE_KEY, "4");
             own.setIfUnset(NettyConfigKeys.DataStream.Client.WORKER_GROUP_SIZE_KEY, "4");
+            // Ratis would open two loops for each processor, with three descriptors each, to accept on one socket.
+            own.setIfUnset(NettyConfigKeys.DataStream.Server.BOSS_GROUP_SIZE_KEY, "1");
         }
         own.setIfUnset(RaftServerConfigKeys.Log.APPEND_ENTRIES_COMPOSE_ENABLED_KEY, "false");
         return own;

@@ -512,6 +512,26 @@ class FileReplicationNodeTest {
     }
 
     @Test
+    void onlyANodeLimitsTheRequestPoolAndOnlyOurDataStreamHasOneBossLoop() throws Exception {
+        RaftProperties withStream = new RaftProperties();
+        withStream.set(RaftConfigKeys.DataStream.TYPE_KEY, "NETTY");
+        try (FileReplicationNode node = builder().setProperties(withStream).build()) {
+            RaftProperties effective = node.server().getProperties();
+            assertThat(RaftServerConfigKeys.DataStream.asyncRequestThreadPoolSize(effective))
+                    .isEqualTo(4);
+            assertThat(NettyConfigKeys.DataStream.Server.bossGroupSize(effective))
+                    .isOne();
+        }
+
+        RaftProperties ofServer = OwnedServer.ownProperties(new RaftProperties());
+        assertThat(NettyConfigKeys.DataStream.Server.bossGroupSize(ofServer)).isOne();
+        assertThat(ofServer.get(RaftServerConfigKeys.DataStream.ASYNC_REQUEST_THREAD_POOL_SIZE_KEY))
+                .isNull();
+        assertThat(OwnedServer.ownProperties(withStream).get(NettyConfigKeys.DataStream.Server.BOSS_GROUP_SIZE_KEY))
+                .isNull();
+    }
+
+    @Test
     void aLeaderPausesOnlyASecondForAMemberThatWasAwayForLong() throws Exception {
         try (FileReplicationNode node = builder().build()) {
             RetryPolicy pauses = RetryPolicy.parse(
