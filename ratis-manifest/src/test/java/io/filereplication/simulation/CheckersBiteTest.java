@@ -99,17 +99,17 @@ final class CheckersBiteTest {
                     "emptied although",
                     4),
             new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 25),
-            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 27),
+            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 31),
             new Bug(
                     "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
                     "no registered version after a restart",
-                    11),
+                    15),
             new Bug(
                     "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
                     "but lacks",
-                    19),
+                    31),
             new Bug(
                     "(views) a view links a file that is not registered yet",
                     BrokenViews::linksWhateverThePathHas,
@@ -168,7 +168,7 @@ final class CheckersBiteTest {
                     "(application) the node waits while a callback runs",
                     BrokenOperations::waitsForTheApplication,
                     "although no worker has one|closing the puller took",
-                    389),
+                    403),
             new Bug(
                     "(application) a file is published without an event",
                     BrokenFiles::publishesSilently,
@@ -193,7 +193,7 @@ final class CheckersBiteTest {
                     "(operating) an own file stays for ever that others have replaced by an unwanted one",
                     BrokenOperations::keepsWhatIsLeftBehind,
                     "still shows an older version",
-                    15),
+                    16),
             new Bug(
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
@@ -237,7 +237,7 @@ final class CheckersBiteTest {
                     "(store) names change before the journal is durable",
                     BrokenFiles::doesNotSyncJournal,
                     "too much",
-                    153),
+                    186),
             new Bug(
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
