@@ -12,6 +12,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -27,6 +28,9 @@ public record S3Settings(
         @Nullable Path tlsKey,
         @Nullable Path tlsCertificate,
         boolean isInsecure) {
+    /** Quotes may enclose each name or the whole list. */
+    private static final Pattern OUTER_QUOTE =
+            Pattern.compile("^[" + SettingText.QUOTES + "]|[" + SettingText.QUOTES + "]$");
 
     /** Returns null if the endpoint is off. Relative paths are below {@code home}. */
     static @Nullable S3Settings of(Path home, Map<String, String> values, Consumer<String> warnings)
@@ -51,6 +55,7 @@ public record S3Settings(
         Path keys = NodeSettings.path(home, values, NodeKeys.S3_KEYS, warnings);
         String domains = NodeKeys.value(values, NodeKeys.S3_DOMAINS);
         List<String> names = Stream.of(domains.split("[\\s,]+", -1))
+                .map(name -> OUTER_QUOTE.matcher(name).replaceAll(""))
                 .filter(name -> !name.isEmpty())
                 .toList();
         return new S3Settings(address, names, keys, key, certificate, isInsecure);

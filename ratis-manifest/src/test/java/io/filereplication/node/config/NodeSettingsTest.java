@@ -115,6 +115,14 @@ class NodeSettingsTest {
                 .hasMessage("node.role is 'reader': write voter or listener");
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"\"a.test, b\"", "'a.test', 'b'", "\u201c a.test b \u201d"})
+    void theDomainsOfS3MayBeQuoted(String typed) throws Exception {
+        Map<String, String> values = values(NodeKeys.S3, "127.0.0.1:9000", NodeKeys.S3_DOMAINS, typed);
+
+        assertThat(ProcessSettings.of(DIR, values).s3().domains()).containsExactly("a.test", "b");
+    }
+
     @Test
     void otherKeysGoToRatis() throws Exception {
         NodeSettings settings = read(DIR, values("file.replication.pull.workers", "7"));
