@@ -15,10 +15,13 @@ import org.jspecify.annotations.Nullable;
 /**
  * The rules by which every change and every command respects the data of the S3 endpoint.
  *
- * <p>The package {@code s3} defines the formats, in {@code Metadata} and {@code ObjectName}. The rules are here because
- * they also hold on nodes without an endpoint.
+ * <p>The package {@code s3} defines the formats, in {@code Metadata}, {@code ObjectName} and {@code Upload}. The rules
+ * are here because they also hold on nodes without an endpoint.
  */
 public final class S3Files {
+    /** Begins the paths of the parts of unfinished uploads. */
+    public static final String PARTS = FilePath.HIDDEN_PREFIX + "s3/parts/";
+
     private static final String MARKERS = Names.S3_MARKERS;
     private static final FilePath SERVED = FilePath.of(FilePath.HIDDEN_PREFIX + "s3/served");
     private static final Pattern DESCRIPTION = Pattern.compile("s3\\.(etag|z?\\d+)");

@@ -17,6 +17,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -102,6 +103,31 @@ class S3CommandsTest {
         }
         // The file does not differ from the backup, although it has a newer time.
         fr("restore", "--from", backups.toString(), "shop/backed-up").succeeds();
+    }
+
+    @Test
+    void duShowsUnfinishedUploadsBesideItsTotalUntilTheyAreAborted() throws Exception {
+        call("PUT", "").send();
+        String total = fr("du").succeeds().out();
+        String upload = "dump?uploadId=" + call("POST", "dump?uploads").send().first("UploadId");
+        call("PUT", upload + "&partNumber=1").body("123").send();
+        long firstPartBefore = System.currentTimeMillis();
+        call("PUT", upload + "&partNumber=2").body("4567").send();
+
+        Said du = fr("du").succeeds();
+        assertThat(du.out()).isEqualTo(total);
+        assertThat(du.err()).contains("Unfinished S3 uploads have another 7 B in 2 parts");
+        assertThat(fr("du", "shop/").err()).isEmpty();
+        assertThat(fr("du", "--quiet").err()).isEmpty();
+        long minAgeMillis = System.currentTimeMillis() - firstPartBefore;
+        JsonObject uploads = fr("du", "--depth=0", "--json").json().get(0).getAsJsonObject("uploads");
+        assertThat(uploads.get("parts").getAsLong()).isEqualTo(2);
+        assertThat(uploads.get("size_bytes").getAsLong()).isEqualTo(7);
+        assertThat(uploads.get("oldest_age_ms").getAsLong()).isGreaterThanOrEqualTo(minAgeMillis);
+
+        assertThat(call("DELETE", upload).send().status()).isEqualTo(204);
+        await().atMost(TIMEOUT).until(() -> !fr("du").err().contains("uploads"));
+        assertThat(fr("du", "--json").out()).contains("\"uploads\":{\"parts\":0,\"size_bytes\":0,\"oldest_age_ms\":0}");
     }
 
     @Test

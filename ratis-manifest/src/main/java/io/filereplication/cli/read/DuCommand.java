@@ -11,6 +11,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.status.NodeStatus;
+import io.filereplication.write.S3Files;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -23,7 +24,7 @@ import picocli.CommandLine.Parameters;
         name = "du",
         description = {
             "Shows the size and number of the registered files in a directory and its subdirectories, according to this node's manifest. The total comes last.",
-            "Without PATH, also shows this node's trash on the standard error, or as part of the total with --json."
+            "Without PATH, also shows this node's trash and the unfinished S3 uploads on the standard error, or as part of the total with --json."
         })
 public final class DuCommand extends ControlCommand {
     /** The directories of the last file, innermost first. The files of a directory are adjacent in path order. */
@@ -43,6 +44,8 @@ public final class DuCommand extends ControlCommand {
     private int depth = 1;
 
     private NodeStatus.@Nullable Trash trash;
+    private final Sum parts = new Sum(S3Files.PARTS);
+    private long oldestPartAgeMillis;
 
     public DuCommand(Streams streams) {
         super(streams);
@@ -84,13 +87,22 @@ public final class DuCommand extends ControlCommand {
             if (name != null && !name.isDirectory() && total.files == 0) {
                 throw RegisteredFiles.notFound(name);
             }
-            trash = name == null ? files.status().trash() : null;
+            if (name == null) {
+                trash = files.status().trash();
+                files.list(parts.path, null, Long.MAX_VALUE, page -> page.forEach(this::addPart));
+            }
         }
         open.forEach(this::print);
         if (trash != null && trash.files() > 0 && !output.json && !output.quiet) {
             streams.notice("The trash has another " + Amounts.size(trash.bytes()) + " in "
                     + Amounts.files(trash.files()) + ", the oldest for "
                     + Amounts.millis(trash.oldestAgeMillis()) + ": 'fr trash empty' frees it");
+        }
+        if (parts.files > 0 && !output.json && !output.quiet) {
+            streams.notice("Unfinished S3 uploads have another " + Amounts.size(parts.bytes) + " in " + parts.files
+                    + (parts.files == 1 ? " part" : " parts") + ", the oldest for "
+                    + Amounts.millis(oldestPartAgeMillis)
+                    + ": abort them with an S3 client, as 'The disk is full' in the runbook shows");
         }
         streams.requireWritten();
         return ExitCode.OK.number();
@@ -108,11 +120,22 @@ public final class DuCommand extends ControlCommand {
         open.forEach(sum -> sum.add(file));
     }
 
+    private void addPart(FileEntry part) {
+        parts.add(part);
+        long ageMillis = System.currentTimeMillis() - part.createdAt().toEpochMilli();
+        oldestPartAgeMillis = Math.max(oldestPartAgeMillis, ageMillis);
+    }
+
+    private Json uploadsJson() {
+        return Json.of("parts", parts.files).put("size_bytes", parts.bytes).put("oldest_age_ms", oldestPartAgeMillis);
+    }
+
     private void print(Sum sum) {
         Json json = Json.of("path", sum.path)
                 .put("files", sum.files)
                 .put("size_bytes", sum.bytes)
-                .putIf(sum.path.isEmpty(), "trash", StatusOutput.json(trash));
+                .putIf(sum.path.isEmpty(), "trash", StatusOutput.json(trash))
+                .putIf(sum.path.isEmpty(), "uploads", uploadsJson());
         report(
                 json,
                 String.format(

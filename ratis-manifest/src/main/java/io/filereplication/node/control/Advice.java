@@ -42,7 +42,7 @@ public final class Advice {
                 + " Otherwise run 'fr member remove " + problem.facts().getOrDefault("node", "ID") + "' on a member";
         return switch (problem.code()) {
             case DISK_FULL ->
-                ". Delete files with 'fr rm', and free their space with 'fr trash empty'. Old views or backups on this disk may still hold them";
+                ". 'fr du' shows what uses the space, including unfinished S3 uploads. Delete files with 'fr rm', and free their space with 'fr trash empty'. Old views or backups on this disk may still hold them";
             case FILES_DISPLACED ->
                 ". Run 'fr restore --list' on this node to see them, and 'fr restore --replace PATH' to bring one back";
             case LISTENER_ALONE, ROLE_DIFFERS ->

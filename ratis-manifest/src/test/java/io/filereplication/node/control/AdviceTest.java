@@ -9,6 +9,7 @@ import io.filereplication.log.ProblemException;
 import java.io.IOException;
 import java.lang.reflect.Field;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -47,5 +48,10 @@ class AdviceTest {
 
         assertThat(Advice.added(problem).sentence()).isEqualTo("Do this (" + command + ")");
         assertThat(Advice.message(failure)).isEqualTo("Do this (" + command + ")");
+    }
+
+    @Test
+    void aFullDiskPointsToDuAndTheUploads() {
+        assertThat(Advice.added(Code.DISK_FULL.problem("Full")).sentence()).contains("'fr du'", "uploads");
     }
 }
