@@ -108,6 +108,13 @@ final class Signature {
         if (signature.accept("", sha256(request.method() + "\n" + spaced + rest), claim.signature())) {
             return signature;
         }
+        // Only now, because the signature is still right if a proxy has dropped an empty header.
+        for (String name : claim.signedHeaders().split(";", -1)) {
+            if (!request.sent().containsKey(name)) {
+                throw Code.SIGNATURE_DOES_NOT_MATCH.because("The header " + quote(name) + " is signed but absent: send"
+                        + " it, and check that no proxy drops it (nginx needs ignore_invalid_headers off)");
+            }
+        }
         throw Code.SIGNATURE_DOES_NOT_MATCH.because(
                 "The signature is wrong: check the secret key, and that no proxy changes the path or the Host header");
     }

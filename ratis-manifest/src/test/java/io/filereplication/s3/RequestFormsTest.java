@@ -324,7 +324,8 @@ class RequestFormsTest extends WithEndpoint {
                         .send()
                         .body())
                 .doesNotContain("domains");
-        assertThatThrownBy(() -> new BucketDomains(List.of("http://example.com"))).hasMessageContaining("node.s3.domains");
+        assertThatThrownBy(() -> new BucketDomains(List.of("http://example.com")))
+                .hasMessageContaining("node.s3.domains");
     }
 
     @Test
@@ -431,5 +432,28 @@ class RequestFormsTest extends WithEndpoint {
                             .body())
                     .contains(parts[2]);
         }
+    }
+
+    @Test
+    void namesASignedHeaderThatAProxyHasDropped() throws Exception {
+        for (Call.Form form : List.of(Call.Form.SHA256, Call.Form.PRESIGNED)) {
+            Call put = s3.call("PUT", "/sales/a").form(form).header("x-amz-meta-file_name", "a");
+
+            Call.Response dropped = put.send(text -> text.replace("x-amz-meta-file_name:a\r\n", ""));
+
+            assertThat(dropped.outcome()).isEqualTo("403 SignatureDoesNotMatch");
+            assertThat(dropped.first("Message"))
+                    .contains("x-amz-meta-file_name")
+                    .doesNotContain("secret key");
+            assertThat(put.key("owner", "wrong").send().first("Message")).contains("secret key");
+        }
+    }
+
+    @Test
+    void anEmptySignedHeaderMayBeDropped() throws Exception {
+        Call put = s3.call("PUT", "/sales/a").header("content-type", "");
+
+        assertThat(put.send(text -> text.replace("content-type:\r\n", "")).outcome())
+                .isEqualTo("200");
     }
 }
