@@ -1,12 +1,7 @@
 package io.filereplication.s3;
 
-import static java.nio.charset.StandardCharsets.ISO_8859_1;
-
 import java.io.ByteArrayInputStream;
-import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
 import java.security.PrivateKey;
@@ -34,9 +29,9 @@ final class PemFiles {
     private PemFiles() {}
 
     /** Returns at least one certificate. */
-    static List<X509Certificate> chain(Path file) throws IOException, GeneralSecurityException {
+    static List<X509Certificate> chain(String text) throws GeneralSecurityException {
         List<X509Certificate> chain = new ArrayList<>();
-        for (Matcher block = CERTIFICATE.matcher(Files.readString(file, ISO_8859_1)); block.find(); ) {
+        for (Matcher block = CERTIFICATE.matcher(text); block.find(); ) {
             chain.add((X509Certificate) CertificateFactory.getInstance("X.509")
                     .generateCertificate(
                             new ByteArrayInputStream(Base64.getMimeDecoder().decode(block.group(1)))));
@@ -51,8 +46,8 @@ final class PemFiles {
      * Reads PKCS #8, and the older forms of RSA and EC keys. Java needs those wrapped, with the algorithm of the
      * certificate.
      */
-    static PrivateKey key(Path file, PublicKey certified) throws IOException, GeneralSecurityException {
-        Matcher block = KEY.matcher(Files.readString(file, ISO_8859_1));
+    static PrivateKey key(String text, PublicKey certified) throws GeneralSecurityException {
+        Matcher block = KEY.matcher(text);
         if (!block.find()) {
             throw new GeneralSecurityException("there is no key without a password; 'openssl pkey' removes a password");
         }

@@ -10,8 +10,6 @@ import java.nio.file.FileSystemException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
-import java.security.PrivateKey;
-import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.Collection;
@@ -23,23 +21,16 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.ObjIntConsumer;
-import javax.net.ssl.SSLException;
+import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.io.netty.bootstrap.ServerBootstrap;
-import org.apache.ratis.thirdparty.io.netty.buffer.ByteBufAllocator;
+import org.apache.ratis.thirdparty.io.netty.channel.Channel;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelFuture;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelInitializer;
 import org.apache.ratis.thirdparty.io.netty.channel.EventLoopGroup;
-import org.apache.ratis.thirdparty.io.netty.channel.embedded.EmbeddedChannel;
 import org.apache.ratis.thirdparty.io.netty.channel.nio.NioEventLoopGroup;
 import org.apache.ratis.thirdparty.io.netty.channel.socket.SocketChannel;
 import org.apache.ratis.thirdparty.io.netty.channel.socket.nio.NioServerSocketChannel;
-import org.apache.ratis.thirdparty.io.netty.handler.codec.DecoderException;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpResponseEncoder;
-import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslContext;
-import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslContextBuilder;
-import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslHandler;
-import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslProvider;
-import org.apache.ratis.thirdparty.io.netty.handler.ssl.util.InsecureTrustManagerFactory;
 import org.apache.ratis.thirdparty.io.netty.util.concurrent.DefaultThreadFactory;
 import org.jspecify.annotations.Nullable;
 
@@ -68,12 +59,15 @@ public final class S3Endpoint implements AutoCloseable {
     private static final int SWEEP_MINUTES = 60;
 
     private final EndpointParts shared;
+    private final @Nullable TlsPair tls;
     private final EventLoopGroup network;
+    private final Channel listener;
     private final ScheduledExecutorService timer;
     private final Duration drainTimeout;
     private final InetSocketAddress address;
 
-    private S3Endpoint(Builder settings, KeysFile keys, @Nullable SslContext tls) throws IOException {
+    private S3Endpoint(Builder settings, KeysFile keys, @Nullable TlsPair tls) throws IOException {
+        this.tls = tls;
         String name = "s3-" + settings.address.getPort();
         Workers workers = new Workers(name);
         shared = new EndpointParts(
@@ -101,11 +95,12 @@ public final class S3Endpoint implements AutoCloseable {
                 .childHandler(new ChannelInitializer<SocketChannel>() {
                     @Override
                     protected void initChannel(SocketChannel channel) {
-                        accept(channel, tls, limits);
+                        accept(channel, limits);
                     }
                 })
                 .bind(settings.address)
                 .awaitUninterruptibly();
+        listener = bound.channel();
         if (!bound.isSuccess()) {
             close();
             throw new IOException(
@@ -113,12 +108,15 @@ public final class S3Endpoint implements AutoCloseable {
                             + bound.cause().getMessage() + ". Stop what uses the port, or choose another",
                     bound.cause());
         }
-        address = (InetSocketAddress) bound.channel().localAddress();
+        address = (InetSocketAddress) listener.localAddress();
         timer.scheduleWithFixedDelay(keys::reload, 0, RELOAD_MILLIS, TimeUnit.MILLISECONDS);
+        if (tls != null) {
+            timer.scheduleWithFixedDelay(tls::reload, 0, RELOAD_MILLIS, TimeUnit.MILLISECONDS);
+        }
         timer.scheduleWithFixedDelay(this::sweep, 1, SWEEP_MINUTES, TimeUnit.MINUTES);
     }
 
-    private void accept(SocketChannel channel, @Nullable SslContext tls, Connection.Limits limits) {
+    private void accept(SocketChannel channel, Connection.Limits limits) {
         shared.connections().add(channel);
         channel.config().setAllowHalfClosure(true);
         Connection connection = new Connection(shared, channel, limits);
@@ -145,11 +143,13 @@ public final class S3Endpoint implements AutoCloseable {
     }
 
     /**
-     * Says in a sentence why the endpoint does not work as configured: its file of keys has become invalid. Never
-     * blocks.
+     * Says in a sentence why the endpoint does not work as configured: its file of keys or a file for TLS has become
+     * invalid, or its certificate has expired. Never blocks.
      */
     public Optional<String> problem() {
-        return shared.keys().problem();
+        return Stream.concat(
+                        shared.keys().problem().stream(), Stream.ofNullable(tls).flatMap(TlsPair::problems))
+                .reduce((first, second) -> first + ". " + second);
     }
 
     CompletableFuture<Boolean> sweep() {
@@ -157,11 +157,15 @@ public final class S3Endpoint implements AutoCloseable {
     }
 
     /**
-     * Replies to new requests with 503, and waits at most 10 s for the running ones. Then stops listening, and closes
-     * all connections. A write that has no reply yet may still take effect. Blocks. Idempotent.
+     * Stops listening, so that a load balancer takes another node. Then replies to new requests on open connections
+     * with 503, waits at most 10 s for the running ones, and closes all connections. A write that has no reply yet may
+     * still take effect. Blocks. Idempotent.
      */
     @Override
     public void close() {
+        if (listener.isOpen()) {
+            listener.close().awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
+        }
         shared.requests().drain(drainTimeout);
         timer.shutdown();
         network.shutdownGracefully(0, CLOSE_SECONDS, TimeUnit.SECONDS)
@@ -189,7 +193,10 @@ public final class S3Endpoint implements AutoCloseable {
             this.keys = Objects.requireNonNull(keys, "keys");
         }
 
-        /** Serves HTTPS. Both files are PEM: a private key without a password, and the certificate with its chain. */
+        /**
+         * Serves HTTPS. Both files are PEM: a private key without a password, and the certificate with its chain. They
+         * are read again when they change.
+         */
         public Builder setTls(Path key, Path certificate) {
             tlsKey = Objects.requireNonNull(key, "key");
             tlsCertificate = Objects.requireNonNull(certificate, "certificate");
@@ -275,20 +282,12 @@ public final class S3Endpoint implements AutoCloseable {
             }
         }
 
-        private @Nullable SslContext readTls() {
+        private @Nullable TlsPair readTls() {
             if (tlsKey == null || tlsCertificate == null) {
                 return null;
             }
             try {
-                List<X509Certificate> chain = PemFiles.chain(tlsCertificate);
-                PrivateKey key = PemFiles.key(tlsKey, chain.get(0).getPublicKey());
-                // Netty's native TLS cannot use keys such as Ed25519.
-                SslProvider provider = List.of("RSA", "EC").contains(key.getAlgorithm()) ? null : SslProvider.JDK;
-                SslContext tls = SslContextBuilder.forServer(key, chain)
-                        .sslProvider(provider)
-                        .build();
-                tryHandshake(tls, provider);
-                return tls;
+                return new TlsPair(tlsKey, tlsCertificate, clock);
             } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
                 throw new IllegalArgumentException(
                         "The S3 endpoint cannot use the key " + tlsKey + " with the certificate " + tlsCertificate
@@ -296,41 +295,6 @@ public final class S3Endpoint implements AutoCloseable {
                                 + "): name a private key and its certificate, both as PEM",
                         e);
             }
-        }
-
-        /**
-         * Connects to {@code tls} in memory, because only a handshake fails if the key belongs to another certificate.
-         */
-        private static void tryHandshake(SslContext tls, @Nullable SslProvider provider) throws SSLException {
-            SslContext trusting = SslContextBuilder.forClient()
-                    .sslProvider(provider)
-                    .trustManager(InsecureTrustManagerFactory.INSTANCE)
-                    .build();
-            EmbeddedChannel server = inMemory(tls);
-            EmbeddedChannel client = inMemory(trusting);
-            try {
-                while (!client.outboundMessages().isEmpty()
-                        || !server.outboundMessages().isEmpty()) {
-                    if (client.outboundMessages().isEmpty()) {
-                        client.writeInbound(server.<Object>readOutbound());
-                    } else {
-                        server.writeInbound(client.<Object>readOutbound());
-                    }
-                }
-            } catch (DecoderException e) {
-                throw new SSLException("a handshake fails, so they probably do not belong together", e);
-            } finally {
-                for (EmbeddedChannel each : List.of(client, server)) {
-                    each.close();
-                    each.releaseOutbound();
-                }
-            }
-        }
-
-        private static EmbeddedChannel inMemory(SslContext tls) {
-            SslHandler handler = tls.newHandler(ByteBufAllocator.DEFAULT);
-            handler.setHandshakeTimeoutMillis(0);
-            return new EmbeddedChannel(handler);
         }
     }
 }

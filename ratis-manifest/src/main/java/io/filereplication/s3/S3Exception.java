@@ -143,7 +143,8 @@ final class S3Exception extends Exception {
     }
 
     static S3Exception noQuorum() {
-        return Code.SERVICE_UNAVAILABLE.because("This node does not reach a quorum: retry, or use another node");
+        return Code.SERVICE_UNAVAILABLE.because(
+                "This node does not reach a quorum, or was removed from the group: retry, or use another node");
     }
 
     /** Returns text from a request in a form that is safe for a message and for the log. */

@@ -110,6 +110,7 @@ class ConnectionLimitTest extends WithEndpoint {
             s3.now = s3.now.plusSeconds(10);
 
             assertThat(send("HEAD", "/sales").status()).isEqualTo(503);
+            assertThat(send("GET", "/sales").first("Message")).contains("quorum", "removed");
 
             quorum.complete(null);
             assertThat(first.read(true).status()).isEqualTo(200);
@@ -227,7 +228,8 @@ class ConnectionLimitTest extends WithEndpoint {
         restart(builder -> builder.setTls(TLS.resolve(key), certificate));
         KeyStore trusted = KeyStore.getInstance("PKCS12");
         trusted.load(null, null);
-        trusted.setCertificateEntry("node", PemFiles.chain(certificate).get(0));
+        trusted.setCertificateEntry(
+                "node", PemFiles.chain(Files.readString(certificate)).get(0));
         TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
         trust.init(trusted);
         SSLContext context = SSLContext.getInstance("TLS");

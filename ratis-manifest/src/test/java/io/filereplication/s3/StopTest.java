@@ -3,6 +3,7 @@ package io.filereplication.s3;
 import static java.util.concurrent.TimeUnit.MINUTES;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.net.SocketException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
@@ -30,14 +31,31 @@ class StopTest extends WithEndpoint {
         return wire;
     }
 
-    @Test
-    void aRunningRequestFinishesWhileNewOnesGet503() throws Exception {
-        restart(builder -> builder.setDrainTimeout(NO_TIMEOUT));
-        try (Call.Wire running = beginPut()) {
-            CompletableFuture<Void> closed = closeInBackground();
-            eventually(() -> send("GET", "/").status() != 200);
+    private boolean isListening() throws Exception {
+        try {
+            connect().close();
+            return true;
+        } catch (SocketException refusedOrReset) {
+            return false;
+        }
+    }
 
-            Call.Response rejected = s3.call("PUT", "/sales/b").body("2").send();
+    @Test
+    void aRunningRequestFinishesWhileOpenConnectionsGet503AndNewOnesAreRefused() throws Exception {
+        restart(builder -> builder.setDrainTimeout(NO_TIMEOUT).setLimits(NO_TIMEOUT, 1, 10));
+        String list = s3.call("GET", "/").text();
+        try (Call.Wire running = beginPut();
+                Call.Wire reader = connect();
+                Call.Wire writer = connect()) {
+            assertThat(reader.write(list).read(true).status()).isEqualTo(200);
+            assertThat(writer.write(list).read(true).status()).isEqualTo(200);
+
+            CompletableFuture<Void> closed = closeInBackground();
+            eventually(() -> reader.write(list).read(true).status() != 200);
+            eventually(() -> !isListening());
+
+            Call.Response rejected =
+                    writer.write(s3.call("PUT", "/sales/b").body("2").text()).read(true);
             assertThat(rejected.outcome()).isEqualTo("503 ServiceUnavailable");
             assertThat(rejected.body()).contains("This node is stopping");
             assertThat(running.write("1").read(true).status()).isEqualTo(200);
