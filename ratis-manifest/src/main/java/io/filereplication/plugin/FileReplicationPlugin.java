@@ -58,7 +58,6 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachine;
-import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -164,8 +163,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
             // The application may have added the group, with a manifest inside its state machine.
             parts = groups.find(group);
             StateMachine returned = own == null
-                    ? known(groups.leftOver(group))
-                    : shipping.ship(group, known(own), parts, setup::isIntercepted);
+                    ? local.learnFrom(groups.leftOver(group))
+                    : shipping.ship(group, local.learnFrom(own), parts, setup::isIntercepted);
             setup.onRegistered(group, own, returned);
             return returned;
         };
@@ -241,14 +240,6 @@ public final class FileReplicationPlugin implements AutoCloseable {
         return state == null ? Optional.empty() : state.download();
     }
 
-    /** The server initializes its state machines before it accepts requests of other members. */
-    private StateMachine known(StateMachine machine) {
-        if (machine instanceof BaseStateMachine initialized) {
-            var unused = initialized.getServer().thenAccept(local::onInitialized);
-        }
-        return machine;
-    }
-
     /**
      * Returns the state machines for the groups of this plugin, and none for other groups. The server does not start if
      * it finds the group of another state machine on its disk.
@@ -300,8 +291,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
     /**
      * Starts serving and pulling in each group as soon as the server serves it. {@code server} must be built with this
      * plugin's registry and parameters, and may be started before or after this call. Logs a warning if the server
-     * listens beyond loopback without mutual TLS. Idempotent. Call this before you wait for a group to catch up,
-     * because the server may reject snapshots until then.
+     * listens beyond loopback without mutual TLS. Idempotent. Call this before you add a group to the running server.
+     * Otherwise, a snapshot that arrives at that moment can fail the addition, unless the state machine is a
+     * {@code BaseStateMachine} from this plugin's registry.
      *
      * <p>Checks that the server has this plugin's id, registry, parameters and properties, that it listens at its data
      * stream address, and that the named addresses of the other members are valid. Each message names the line to add.
@@ -644,7 +636,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             SharedParts shared = new SharedParts(self, ofNode, clusterName, ofServer, installedIn, numbers);
             DataStreamServing serving = new DataStreamServing(
                     RaftServerConfigKeys.DataStream.serverApiResolver(installedIn), shared.capacity, shared.responders);
-            LocalServer server = new LocalServer();
+            LocalServer server = new LocalServer(System::nanoTime);
             SnapshotShipping shipping =
                     new SnapshotShipping(shared, same, shipsSnapshots, serving, server::onInitialized);
             OnDemandShipping onDemand = new OnDemandShipping(shared, serving);
@@ -712,7 +704,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             }
             interceptors.add(mismatch);
             // Sees a request before the interceptors above, which pass it unchecked if its group is not open yet.
-            interceptors.add(new StartingGroupFix(local::get));
+            interceptors.add(new StartingGroupFix(local::get, local::isExpected));
             interceptors.add(new PeerDiscovery(
                     local, addresses, group -> groups.beside(group).ifPresent(GroupBeside::onInvited)));
             interceptors.add(new Referrals(shared.properties, groups));

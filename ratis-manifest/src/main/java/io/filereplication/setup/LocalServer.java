@@ -1,10 +1,15 @@
 package io.filereplication.setup;
 
+import io.filereplication.time.Deadline;
+import io.filereplication.time.Ticker;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -13,10 +18,34 @@ import org.jspecify.annotations.Nullable;
  * between these steps. Thread-safe.
  */
 public final class LocalServer {
+    /** Limits the wait for a state machine, because it may never call {@code super.initialize}. */
+    private static final Duration INITIALIZE_TIMEOUT = Duration.ofSeconds(10);
+
+    private final Ticker time;
+    private volatile @Nullable Deadline expected;
     private volatile @Nullable RaftServer initializing;
     private volatile @Nullable RaftServer started;
     private volatile boolean isExposed;
     private final Set<RaftGroupId> withStandIn = ConcurrentHashMap.newKeySet();
+
+    public LocalServer(Ticker time) {
+        this.time = time;
+    }
+
+    /** Learns the server from a state machine that the registry returns, if that is a {@link BaseStateMachine}. */
+    public StateMachine learnFrom(StateMachine machine) {
+        if (machine instanceof BaseStateMachine base) {
+            expected = new Deadline(time, INITIALIZE_TIMEOUT);
+            var unused = base.getServer().thenAccept(this::onInitialized);
+        }
+        return machine;
+    }
+
+    /** Returns true shortly after the registry has returned a state machine that can name the server. */
+    public boolean isExpected() {
+        Deadline deadline = expected;
+        return deadline != null && !deadline.isOver();
+    }
 
     /** Records the server that has initialized a state machine. */
     public void onInitialized(RaftServer server) {

@@ -2,6 +2,7 @@ package io.filereplication.workaround;
 
 import java.io.IOException;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -19,10 +20,15 @@ import org.jspecify.annotations.Nullable;
  */
 public final class StartingGroupFix extends SnapshotInterceptor {
     private final Supplier<@Nullable RaftServer> server;
+    private final BooleanSupplier isServerExpected;
 
-    /** {@code server} returns null until the server is known; until then, all requests are rejected. */
-    public StartingGroupFix(Supplier<@Nullable RaftServer> server) {
+    /**
+     * {@code server} returns null until the server is known. Until then, requests are rejected only while
+     * {@code isServerExpected}, because a program may wait for its snapshot before it names the server.
+     */
+    public StartingGroupFix(Supplier<@Nullable RaftServer> server, BooleanSupplier isServerExpected) {
         this.server = server;
+        this.isServerExpected = isServerExpected;
     }
 
     @Override
@@ -30,7 +36,9 @@ public final class StartingGroupFix extends SnapshotInterceptor {
         RaftServer known = server.get();
         RaftGroupId group = ProtoUtils.toRaftGroupId(request.getServerRequest().getRaftGroupId());
         if (known == null) {
-            call.reject(group + " accepts no snapshot before the application has called plugin.start(server)");
+            if (isServerExpected.getAsBoolean()) {
+                call.reject(group + " accepts no snapshot while a state machine is being initialized");
+            }
         } else if (!known.getLifeCycleState().isClosingOrClosed() && !hasStarted(known, group)) {
             call.reject(group + " is missing or still starting on " + known.getId());
         }

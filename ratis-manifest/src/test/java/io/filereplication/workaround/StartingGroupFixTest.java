@@ -1,6 +1,7 @@
 package io.filereplication.workaround;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.filereplication.plugin.EmbeddedMember;
 import io.filereplication.plugin.FileReplicationPlugin;
@@ -28,6 +29,7 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.thirdparty.io.grpc.CallOptions;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
@@ -43,6 +45,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The test plays a leader that wants to install a snapshot on a member whose group is just being added. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
@@ -119,6 +122,35 @@ class StartingGroupFixTest {
             assertThat(addGroup(server).isSuccess()).isTrue();
             assertThat(duringStart).isCompletedWithValue(Status.Code.UNAVAILABLE);
             assertThat(send(request)).as("the leader's retry").isEqualTo(Status.Code.OK);
+            assertFollowsLeader(server);
+        }
+    }
+
+    /** The state machine never calls {@code super.initialize}, so only {@code plugin.start} would name the server. */
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aServerThatThePluginDoesNotKnowAcceptsASnapshot(boolean isFromRegistry) throws Exception {
+        RaftProperties properties = member.prepareForPlugin(member.properties());
+        Parameters parameters = new Parameters();
+        StateMachine.Registry own = id -> new BaseStateMachine() {
+            @Override
+            public void initialize(RaftServer server, RaftGroupId id, RaftStorage storage) {}
+        };
+        try (FileReplicationPlugin plugin =
+                        member.pluginBuilder(properties, parameters).build();
+                RaftServer server = member.ratisBuilder(
+                                properties, parameters, isFromRegistry ? plugin.registry(own) : own)
+                        .build()) {
+            server.start();
+            assertThat(addGroup(server).isSuccess()).isTrue();
+
+            if (isFromRegistry) {
+                await().atMost(TIMEOUT)
+                        .pollInterval(Duration.ofSeconds(1))
+                        .until(() -> send(request(Transfer.CHUNKS)) == Status.Code.OK);
+            } else {
+                assertThat(send(request(Transfer.CHUNKS))).isEqualTo(Status.Code.OK);
+            }
             assertFollowsLeader(server);
         }
     }
