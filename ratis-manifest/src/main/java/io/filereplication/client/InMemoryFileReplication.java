@@ -42,7 +42,6 @@ import io.filereplication.write.WriterSettings;
 import io.filereplication.write.Writes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.channels.Channels;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.channels.SeekableByteChannel;
 import java.nio.file.FileAlreadyExistsException;
@@ -165,8 +164,13 @@ public class InMemoryFileReplication implements FileReplication {
 
     private record Content(ByteString bytes, PrefixDigests digests) {
         static Content read(PutSource source) throws IOException, StorageException {
-            // Not closed, because that would close the channel.
-            ByteString bytes = ByteString.readFrom(Channels.newInputStream(source.channel()));
+            // Channels.newInputStream would wait for the source inside a monitor.
+            ByteString.Output read = ByteString.newOutput();
+            ByteBuffer buffer = ByteBuffer.allocate(COPY_BYTES);
+            while (source.channel().read(buffer.clear()) >= 0) {
+                read.write(buffer.array(), 0, buffer.position());
+            }
+            ByteString bytes = read.toByteString();
             source.check().requireUnchanged(bytes.size());
             return of(bytes);
         }
@@ -458,14 +462,17 @@ public class InMemoryFileReplication implements FileReplication {
     }
 
     @Override
-    public synchronized CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout) {
+    public CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout) {
         Objects.requireNonNull(timeout, "timeout");
-        FileEntry here = get(path);
-        if (here != null) {
-            return CompletableFuture.completedFuture(here);
+        CompletableFuture<FileEntry> arrival;
+        synchronized (this) {
+            FileEntry here = get(path);
+            if (here != null) {
+                return CompletableFuture.completedFuture(here);
+            }
+            arrival = awaited.computeIfAbsent(path, first -> new CompletableFuture<>())
+                    .copy();
         }
-        CompletableFuture<FileEntry> arrival = awaited.computeIfAbsent(path, first -> new CompletableFuture<>())
-                .copy();
         // Through a copy, because a callback on the timer's thread would delay all other timeouts.
         var unused = Timeouts.failAfter(timeout, arrival.copy()).whenComplete((entry, failure) -> {
             if (!arrival.isDone()) {

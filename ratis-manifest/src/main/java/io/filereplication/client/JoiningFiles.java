@@ -27,6 +27,8 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BiFunction;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -319,8 +321,8 @@ public final class JoiningFiles implements FileReplication {
     private final class Followed implements FollowedViews {
         private final String prefix;
         private final Path directory;
-
-        // Everything below is guarded by this object.
+        /** Guards everything below. A monitor would pin a virtual thread while a move waits for a pass. */
+        private final Lock lock = new ReentrantLock();
 
         private FollowedViews views;
         private final List<Runnable> callbacks = new ArrayList<>();
@@ -334,12 +336,13 @@ public final class JoiningFiles implements FileReplication {
             views = source.follow(prefix, directory);
         }
 
-        synchronized void move() {
-            FileReplication files = current.files;
-            if (isClosed || files.equals(source)) {
-                return;
-            }
+        void move() {
+            lock.lock();
             try {
+                FileReplication files = current.files;
+                if (isClosed || files.equals(source)) {
+                    return;
+                }
                 FollowedViews former = views;
                 views = files.follow(prefix, directory);
                 source = files;
@@ -347,6 +350,8 @@ public final class JoiningFiles implements FileReplication {
                 former.close();
             } catch (StorageException e) {
                 LOG.error("The views of '{}' have ended: call follow() again", prefix, e);
+            } finally {
+                lock.unlock();
             }
         }
 
@@ -360,25 +365,38 @@ public final class JoiningFiles implements FileReplication {
             return call(timeout, (files, left) -> viewsOf(files).acquireCurrent(left));
         }
 
-        private synchronized FollowedViews viewsOf(FileReplication files) {
-            if (!files.equals(source)) {
-                move(); // this caller has overtaken resume()
+        private FollowedViews viewsOf(FileReplication files) {
+            lock.lock();
+            try {
+                if (!files.equals(source)) {
+                    move(); // this caller has overtaken resume()
+                }
+                return views;
+            } finally {
+                lock.unlock();
             }
-            return views;
         }
 
         @Override
-        public synchronized void onNewView(Runnable callback) {
-            views.onNewView(callback);
-            callbacks.add(callback);
+        public void onNewView(Runnable callback) {
+            lock.lock();
+            try {
+                views.onNewView(callback);
+                callbacks.add(callback);
+            } finally {
+                lock.unlock();
+            }
         }
 
         @Override
         public void close() {
             FollowedViews last;
-            synchronized (this) {
+            lock.lock();
+            try {
                 isClosed = true;
                 last = views;
+            } finally {
+                lock.unlock();
             }
             followed.remove(this);
             last.close();

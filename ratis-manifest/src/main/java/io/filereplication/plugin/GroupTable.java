@@ -18,6 +18,7 @@ import io.filereplication.setup.RaftDirectories;
 import io.filereplication.setup.Rules;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
+import io.filereplication.time.Signal;
 import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.LeftOverGroup;
 import java.io.File;
@@ -36,6 +37,7 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 import java.util.regex.Pattern;
@@ -95,6 +97,9 @@ final class GroupTable implements Referrals.Receiver {
     private final Set<RaftGroupId> reopening = new HashSet<>();
     /** The arguments of {@link #abandon}, until the files are closed. */
     private final Map<RaftGroupId, Thread> abandoned = new HashMap<>();
+
+    /** Raised when a group leaves {@link #reopening} or {@link #abandoned}. */
+    private final Signal reopened = new Signal();
 
     /** The application's groups without files, by the ids that their file groups would have. */
     private final Map<RaftGroupId, RaftGroupId> declined = new ConcurrentHashMap<>();
@@ -164,7 +169,7 @@ final class GroupTable implements Referrals.Receiver {
         } finally {
             synchronized (this) {
                 reopening.remove(ofApplication);
-                notifyAll();
+                reopened.raise();
             }
         }
     }
@@ -330,23 +335,29 @@ final class GroupTable implements Referrals.Receiver {
     }
 
     /** Returns the file group with this id, or the one beside the application's group with this id. */
-    synchronized ReplicatedGroup require(RaftGroupId id) {
+    ReplicatedGroup require(RaftGroupId id) {
         Deadline deadline = new Deadline(scheduler, STEP_TIMEOUT);
-        try {
-            while (lookUp(id) == null && (reopening.contains(id) || abandoned.containsKey(id)) && !deadline.isOver()) {
-                TimeUnit.NANOSECONDS.timedWait(this, deadline.left().toNanos());
+        while (true) {
+            CountDownLatch change = reopened.next();
+            synchronized (this) {
+                ReplicatedGroup group = lookUp(id);
+                if (group != null) {
+                    return group;
+                }
+                boolean mayReturn = reopening.contains(id) || abandoned.containsKey(id);
+                if (!mayReturn || deadline.isOver() || Thread.currentThread().isInterrupted()) {
+                    throw new IllegalArgumentException("Group " + id
+                            + (declined.containsValue(id)
+                                    ? " has no files, because chooseGroups has excluded it"
+                                    : " was not added to the plugin"));
+                }
             }
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
+            try {
+                var unused = change.await(deadline.left().toNanos(), TimeUnit.NANOSECONDS);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+            }
         }
-        ReplicatedGroup group = lookUp(id);
-        if (group == null) {
-            throw new IllegalArgumentException("Group " + id
-                    + (declined.containsValue(id)
-                            ? " has no files, because chooseGroups has excluded it"
-                            : " was not added to the plugin"));
-        }
-        return group;
     }
 
     private synchronized @Nullable ReplicatedGroup lookUp(RaftGroupId id) {
@@ -468,7 +479,7 @@ final class GroupTable implements Referrals.Receiver {
         synchronized (this) {
             withFilesBeside.remove(ofApplication);
             abandoned.remove(ofApplication);
-            notifyAll();
+            reopened.raise();
         }
     }
 
@@ -582,7 +593,7 @@ final class GroupTable implements Referrals.Receiver {
         synchronized (this) {
             closed = true;
             abandoned.clear();
-            notifyAll();
+            reopened.raise();
             open.forEach((id, group) -> outliving.put(id, group.parts().participation()));
             outliving.values().forEach(Participation::stopPolling);
             ids = List.copyOf(open.keySet());

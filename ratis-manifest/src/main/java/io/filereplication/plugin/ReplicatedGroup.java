@@ -35,6 +35,8 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -76,8 +78,10 @@ public final class ReplicatedGroup {
     private final RaftGroupId owner;
 
     private final FileReplication files;
-    /** The program's adjustments by their subjects, which {@link #moveTo} repeats. Guarded by itself. */
+    /** The program's adjustments by their subjects, which {@link #moveTo} repeats. */
     private final Map<Object, Consumer<GroupParts>> adjustments = new LinkedHashMap<>();
+    /** Guards the adjustments, which may wait for a lock of the puller or of the application's registry. */
+    private final Lock adjusting = new ReentrantLock();
 
     private volatile GroupParts parts;
     /** Hides the state of the parts while a node replaces them, and after that has failed. */
@@ -96,17 +100,23 @@ public final class ReplicatedGroup {
 
     /** Applies {@code adjustment}, which must not block, to the present parts and to all later ones. */
     void adjust(Object subject, Consumer<GroupParts> adjustment) {
-        synchronized (adjustments) {
+        adjusting.lock();
+        try {
             adjustment.accept(parts);
             adjustments.put(subject, adjustment);
+        } finally {
+            adjusting.unlock();
         }
     }
 
     /** Continues with the parts of a node's next server, which has not started yet. */
     void moveTo(GroupParts next) {
-        synchronized (adjustments) {
+        adjusting.lock();
+        try {
             adjustments.values().forEach(adjustment -> adjustment.accept(next));
             parts = next;
+        } finally {
+            adjusting.unlock();
         }
     }
 

@@ -6,6 +6,8 @@ import io.filereplication.FileReplication.View;
 import io.filereplication.FollowedViews.Lease;
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
+import io.filereplication.time.Deadline;
+import io.filereplication.time.Signal;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Comparator;
@@ -19,6 +21,7 @@ import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -109,6 +112,8 @@ final class ViewLeases {
     private final Set<ViewLease> open = new HashSet<>();
     /** The barrier of each reader that is waiting for one. */
     private final Map<Thread, CompletableFuture<Long>> barriers = new ConcurrentHashMap<>();
+    /** Wakes the readers that wait for a view. */
+    private final Signal passes = new Signal();
 
     private Phase phase = Phase.FOLLOWING;
     private @Nullable Made current;
@@ -178,9 +183,7 @@ final class ViewLeases {
 
     /** Lets the waiting readers see the result of a pass, or a new phase. */
     void wakeReaders() {
-        synchronized (this) {
-            notifyAll();
-        }
+        passes.raise();
         if (phase() != Phase.FOLLOWING) {
             barriers.values().forEach(index -> index.cancel(false));
         }
@@ -253,7 +256,7 @@ final class ViewLeases {
             }
             isWithheld = false;
             open.forEach(lease -> lease.use = Use.OVERDUE);
-            notifyAll();
+            passes.raise();
         }
         listener.servingAgain();
     }
@@ -294,54 +297,39 @@ final class ViewLeases {
     }
 
     Lease acquire(Duration timeout) throws StorageException, InterruptedException {
-        long nanos = Math.max(0, TimeUnit.NANOSECONDS.convert(timeout));
-        long begun = System.nanoTime();
+        Deadline deadline = new Deadline(System::nanoTime, timeout);
         synchronized (this) {
-            if (offered() != null) {
-                return awaitAny(begun, nanos); // does not wait
+            Lease lease = offered() == null ? null : tryLeaseAny(deadline);
+            if (lease != null) {
+                return lease;
             }
         }
-        return announce(() -> awaitAny(begun, nanos));
+        return await(() -> tryLeaseAny(deadline), deadline);
     }
 
-    private synchronized Lease awaitAny(long begun, long nanos) throws StorageException, InterruptedException {
-        while (true) {
-            requireOpen();
-            Made newest = offered();
-            StorageException why = failure;
-            // An empty view needs no links, so it succeeds on a file system where no other view ever will.
-            boolean hasNoLinks = why != null && why.kind() == StorageException.Kind.NO_LINKS;
-            if (newest != null && !(hasNoLinks && newest.view().files().isEmpty())) {
-                return lease(newest);
-            }
-            String none = "There is no view of '" + prefix + "' yet";
-            if (phase == Phase.NODE_CLOSED && newest == null) {
-                throw new StorageException(none + ", and the node was closed");
-            }
-            long left = nanos - (System.nanoTime() - begun);
-            StorageException.Kind kind = why == null || isWithheld ? StorageException.Kind.BUSY : why.kind();
-            if (left <= 0 || kind != StorageException.Kind.BUSY) {
-                throw new StorageException(
-                        kind, none + (why == null ? ": try again later" : ". " + describe(why)), why);
-            }
-            awaitPass(left);
+    private synchronized @Nullable Lease tryLeaseAny(Deadline deadline) throws StorageException {
+        requireOpen();
+        Made newest = offered();
+        StorageException why = failure;
+        // An empty view needs no links, so it succeeds on a file system where no other view ever will.
+        boolean hasNoLinks = why != null && why.kind() == StorageException.Kind.NO_LINKS;
+        if (newest != null && !(hasNoLinks && newest.view().files().isEmpty())) {
+            return lease(newest);
         }
-    }
-
-    /** A node that has left its group gets neither the file nor the leader that its last pass lacked. */
-    private synchronized void awaitPass(long nanos) throws StorageException, InterruptedException {
-        Optional<ChangeRefusedException> why = failure == null || isWithheld ? Optional.empty() : refusal.get();
-        if (why.isPresent()) {
-            throw new StorageException(
-                    "No view of '" + prefix + "' can be made. " + why.get().getMessage(), why.get());
+        String none = "There is no view of '" + prefix + "' yet";
+        if (phase == Phase.NODE_CLOSED && newest == null) {
+            throw new StorageException(none + ", and the node was closed");
         }
-        TimeUnit.NANOSECONDS.timedWait(this, nanos);
+        StorageException.Kind kind = why == null || isWithheld ? StorageException.Kind.BUSY : why.kind();
+        if (deadline.isOver() || kind != StorageException.Kind.BUSY) {
+            throw new StorageException(kind, none + (why == null ? ": try again later" : ". " + describe(why)), why);
+        }
+        return null;
     }
 
     Lease acquireCurrent(Duration timeout) throws StorageException, InterruptedException {
-        long nanos = Math.max(0, TimeUnit.NANOSECONDS.convert(timeout));
-        long begun = System.nanoTime();
-        long index = awaitBarrier(nanos);
+        Deadline deadline = new Deadline(System::nanoTime, timeout);
+        long index = awaitBarrier(deadline.left().toNanos());
         synchronized (this) {
             requireFollowing();
             Made newest = offered();
@@ -351,45 +339,59 @@ final class ViewLeases {
             wantedIndex = Math.max(wantedIndex, index);
         }
         listener.indexWanted();
-        return announce(() -> awaitIndex(index, begun, nanos));
+        return await(() -> tryLeaseAt(index, deadline), deadline);
     }
 
-    private synchronized Lease awaitIndex(long index, long begun, long nanos)
-            throws StorageException, InterruptedException {
-        while (true) {
-            Made newest = offered();
-            if (newest != null && checkedIndex >= index) {
-                return lease(newest);
-            }
-            requireFollowing();
-            StorageException why = failure;
-            long left = nanos - (System.nanoTime() - begun);
-            if (why != null && (left <= 0 || why.kind() == StorageException.Kind.NO_LINKS)) {
-                throw notCurrent(why.kind(), describe(why), why);
-            }
-            if (left <= 0) {
-                throw notCurrent(StorageException.Kind.BUSY, "It is being made: try again later", null);
-            }
-            awaitPass(left);
+    private synchronized @Nullable Lease tryLeaseAt(long index, Deadline deadline) throws StorageException {
+        Made newest = offered();
+        if (newest != null && checkedIndex >= index) {
+            return lease(newest);
         }
+        requireFollowing();
+        StorageException why = failure;
+        boolean isLate = deadline.isOver();
+        if (why != null && (isLate || why.kind() == StorageException.Kind.NO_LINKS)) {
+            throw notCurrent(why.kind(), describe(why), why);
+        }
+        if (isLate) {
+            throw notCurrent(StorageException.Kind.BUSY, "It is being made: try again later", null);
+        }
+        return null;
     }
 
     @FunctionalInterface
-    private interface Wait {
-        Lease run() throws StorageException, InterruptedException;
+    private interface Attempt {
+        /** Returns null if the reader must wait for another pass, and throws if the reader must give up. */
+        @Nullable
+        Lease run() throws StorageException;
     }
 
-    /** Runs the wait of a reader, and tells the listener of its start and its end. */
-    private Lease announce(Wait wait) throws StorageException, InterruptedException {
+    /** Repeats {@code attempt} after each pass, and tells the listener of the start and the end of the wait. */
+    private Lease await(Attempt attempt, Deadline deadline) throws StorageException, InterruptedException {
         CompletableFuture<Boolean> served = new CompletableFuture<>();
         listener.readerWaits(served);
         try {
-            Lease lease = wait.run();
-            served.complete(true);
-            return lease;
+            while (true) {
+                CountDownLatch pass = passes.next();
+                Lease lease = attempt.run();
+                if (lease != null) {
+                    served.complete(true);
+                    return lease;
+                }
+                // A node that has left its group gets neither the file nor the leader that its last pass lacked.
+                ChangeRefusedException why = hasFailed() ? refusal.get().orElse(null) : null;
+                if (why != null) {
+                    throw new StorageException("No view of '" + prefix + "' can be made. " + why.getMessage(), why);
+                }
+                var unused = pass.await(deadline.left().toNanos(), TimeUnit.NANOSECONDS);
+            }
         } finally {
             served.complete(false);
         }
+    }
+
+    private synchronized boolean hasFailed() {
+        return failure != null && !isWithheld;
     }
 
     private long awaitBarrier(long nanos) throws StorageException, InterruptedException {

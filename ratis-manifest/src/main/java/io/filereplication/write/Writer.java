@@ -21,8 +21,10 @@ import io.filereplication.metrics.ClientNumbers;
 import io.filereplication.metrics.DurationHistogram;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Callbacks;
+import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.Scheduler.Cancellable;
+import io.filereplication.time.Signal;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -37,6 +39,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
@@ -91,6 +94,8 @@ public final class Writer implements AutoCloseable {
     private final LongAdder proposals = new LongAdder();
     private final LongAdder failures = new LongAdder();
     private final DurationHistogram latency = new DurationHistogram();
+    /** Wakes the callers that wait for capacity in the queue. */
+    private final Signal capacity = new Signal();
 
     /** See {@link #rejectWhile}. */
     private volatile Supplier<Optional<Problem>> standstill = Optional::empty;
@@ -299,7 +304,7 @@ public final class Writer implements AutoCloseable {
                         .filter(call -> !call.response.isDone())
                         .forEach(call -> results.add(() -> call.unanswered(Reasons.of(why), why)));
                 rejectWaiting(why);
-                notifyAll();
+                capacity.raise();
             }
             deliver();
         });
@@ -379,6 +384,11 @@ public final class Writer implements AutoCloseable {
             return change == null && endsRound == 0 && enablesFormat == 0;
         }
 
+        /** A barrier or the end of a round must not block its caller. */
+        private boolean mayBlock() {
+            return change != null || enablesFormat != 0;
+        }
+
         /** Fails a call that was sent. A barrier changes nothing, so its outcome is never unknown. */
         private void unanswered(String why, ChangeRefusedException ofBarrier) {
             response.completeExceptionally(
@@ -398,66 +408,60 @@ public final class Writer implements AutoCloseable {
         if (refusal.isPresent()) {
             return call.reject(refusal.get());
         }
-        synchronized (this) {
-            boolean hasCapacity;
-            try {
-                hasCapacity = awaitCapacity(call);
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-                return call.reject(
-                        rejected(Reason.NOT_SENT, "The caller was interrupted while it waited for space in the queue"));
+        try {
+            if (tryAdd(call, isDeferred) || addToFullQueue(call, isDeferred)) {
+                return call;
             }
-            if (!hasCapacity) {
-                return call.reject(
-                        rejected(
-                                Reason.NOT_SENT,
-                                operations
-                                        + " puts and deletes of this node already wait for the log. Check that the group has a leader"));
-            }
-            if (closed || session.isReplaced()) {
-                return call.reject(ended());
-            }
-            call.deadline = scheduler.nanoTime() + settings.timeout().toNanos();
-            isDue = !isDeferred || (isDue && !waiting.isEmpty());
-            waiting.add(call);
-            operations += call.operations();
-            bytes += call.bytes();
-            if (!expiring) {
-                expiring = true;
-                scheduler.schedule(settings.timeout(), this::expire);
-            }
-            wake();
+            return call.reject(
+                    rejected(
+                            Reason.NOT_SENT,
+                            pendingOperations()
+                                    + " puts and deletes of this node already wait for the log. Check that the group has a leader"));
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return call.reject(
+                    rejected(Reason.NOT_SENT, "The caller was interrupted while it waited for space in the queue"));
         }
-        return call;
     }
 
-    /** Blocks until the queue has capacity for {@code call}. Returns false after the timeout. */
-    private boolean awaitCapacity(Pending call) throws InterruptedException {
-        if (closed || session.isReplaced() || hasCapacity(call)) {
+    /** Queues {@code call}, or rejects it if this writer has ended. Returns false if the queue is full. */
+    private synchronized boolean tryAdd(Pending call, boolean isDeferred) {
+        if (closed || session.isReplaced()) {
+            call.reject(ended());
             return true;
         }
-        flush();
-        if (call.change == null && call.enablesFormat == 0) {
-            // A barrier or the end of a round must not block its caller, and must not fail only because puts have
-            // filled the queue.
-            return operations < 2L * settings.maxPendingOperations();
-        }
-        if (manifest.isAnnouncing()) {
-            // This is the apply thread. Only it can drain the queue, so waiting is useless.
+        // A barrier or the end of a round must not fail only because puts have filled the queue.
+        if (!hasCapacity(call) && (call.mayBlock() || operations >= 2L * settings.maxPendingOperations())) {
             return false;
         }
-        long end = scheduler.nanoTime() + settings.timeout().toNanos();
-        Cancellable alarm = scheduler.schedule(settings.timeout(), () -> {
-            synchronized (this) {
-                notifyAll();
-            }
-        });
+        call.deadline = scheduler.nanoTime() + settings.timeout().toNanos();
+        isDue = !isDeferred || (isDue && !waiting.isEmpty());
+        waiting.add(call);
+        operations += call.operations();
+        bytes += call.bytes();
+        if (!expiring) {
+            expiring = true;
+            scheduler.schedule(settings.timeout(), this::expire);
+        }
+        wake();
+        return true;
+    }
+
+    /** Blocks until {@link #tryAdd} succeeds. Returns false after the timeout. */
+    private boolean addToFullQueue(Pending call, boolean isDeferred) throws InterruptedException {
+        flush();
+        // Only the apply thread can drain the queue, so it would wait in vain.
+        if (!call.mayBlock() || manifest.isAnnouncing()) {
+            return false;
+        }
+        Deadline deadline = new Deadline(scheduler, settings.timeout());
+        Cancellable alarm = scheduler.schedule(settings.timeout(), capacity::raise);
         try {
-            while (!closed && !session.isReplaced() && !hasCapacity(call)) {
-                if (end - scheduler.nanoTime() <= 0) {
+            for (CountDownLatch freed = capacity.next(); !tryAdd(call, isDeferred); freed = capacity.next()) {
+                if (deadline.isOver()) {
                     return false;
                 }
-                wait();
+                freed.await();
             }
             return true;
         } finally {
@@ -492,7 +496,7 @@ public final class Writer implements AutoCloseable {
     /** Wakes the callers that wait for capacity, and starts a worker if there is something to send. */
     private void wake() {
         assert Thread.holdsLock(this);
-        notifyAll();
+        capacity.raise();
         ByteString entry = session.toSend();
         boolean isNew = entry == null ? session.isOpen() && isDue && !waiting.isEmpty() : entry != sent;
         if (isNew && started) {
@@ -582,7 +586,7 @@ public final class Writer implements AutoCloseable {
                 release(List.of(call));
                 results.add(() -> call.reject(rejected(Reason.NOT_SENT, "The caller has given up")));
                 deliverSoon();
-                notifyAll();
+                capacity.raise();
                 continue;
             }
             if (call.endsRound == manifest.round() && manifest.isRoundAwaited()) {
@@ -875,7 +879,7 @@ public final class Writer implements AutoCloseable {
             if (sender != null) {
                 sender.interrupt();
             }
-            notifyAll();
+            capacity.raise();
         }
         deliver();
     }

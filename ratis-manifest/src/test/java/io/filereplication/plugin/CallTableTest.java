@@ -19,6 +19,7 @@ import io.filereplication.Lsn;
 import io.filereplication.ManifestListener;
 import io.filereplication.NodeId;
 import io.filereplication.OutcomeUnknownException;
+import io.filereplication.PinnedWaits;
 import io.filereplication.Problem.Code;
 import io.filereplication.TooFewCopiesException;
 import io.filereplication.client.InMemoryFileReplication;
@@ -70,6 +71,7 @@ import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.function.CheckedRunnable;
 import org.awaitility.core.ThrowingRunnable;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -83,6 +85,8 @@ import org.junit.jupiter.params.provider.ValueSource;
  *
  * <p>No check depends on speed. Where calls must fail at once, all timeouts are longer than the test. Where they must
  * keep trying, the node's own timeouts are shorter than the caller's.
+ *
+ * <p>On Java 21, the callers are virtual threads, and none may wait inside a monitor; see {@link PinnedWaits}.
  */
 @Tag("slow")
 class CallTableTest {
@@ -144,6 +148,9 @@ class CallTableTest {
 
     @TempDir
     Path directory;
+
+    @AutoClose
+    private final PinnedWaits pinned = new PinnedWaits();
 
     private final RaftGroupId id = RaftGroupId.randomId();
     private final List<AutoCloseable> servers = new ArrayList<>();
@@ -663,7 +670,7 @@ class CallTableTest {
         final Row row;
         final boolean isBefore;
         final FilePath path = FilePath.of("cell-" + cells.size() + "-path");
-        final Thread caller = new Thread(this::call, "caller");
+        final Thread caller = pinned.newCaller(this::call);
         FileChange filled;
         private volatile Throwable failure;
         private volatile boolean hasUsedTimeout;

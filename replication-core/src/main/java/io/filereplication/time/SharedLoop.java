@@ -1,6 +1,7 @@
 package io.filereplication.time;
 
 import java.util.List;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -26,6 +27,7 @@ final class SharedLoop<T> {
     private final Consumer<T> step;
     private final Scheduler scheduler;
     private final int maxThreads;
+    private final Signal exits = new Signal();
     // Guarded by this.
     private int next;
     private int taking;
@@ -103,18 +105,18 @@ final class SharedLoop<T> {
     private synchronized void exit(boolean completed) {
         next = completed ? next : items.size();
         taking--;
-        notifyAll();
+        exits.raise();
     }
 
     private synchronized void failed(RuntimeException e) {
         failure = failure == null ? e : failure;
     }
 
-    private synchronized void awaitOthers() {
+    private void awaitOthers() {
         boolean interrupted = false;
-        while (taking > 0) {
+        for (CountDownLatch exit = exits.next(); isRunning(); exit = exits.next()) {
             try {
-                wait();
+                exit.await();
             } catch (InterruptedException e) {
                 interrupted = true;
             }
@@ -122,8 +124,14 @@ final class SharedLoop<T> {
         if (interrupted) {
             Thread.currentThread().interrupt();
         }
-        if (failure != null) {
-            throw failure;
+        synchronized (this) {
+            if (failure != null) {
+                throw failure;
+            }
         }
+    }
+
+    private synchronized boolean isRunning() {
+        return taking > 0;
     }
 }
