@@ -1,12 +1,16 @@
 package io.filereplication.s3;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 
 import io.filereplication.FileEntry;
+import java.nio.file.Files;
+import java.time.Duration;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.Callable;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
@@ -121,6 +125,37 @@ class AuthorizationTest extends WithEndpoint {
         assertRejected("wrong secret", row, call.key("owner", "wrong")::send, "403 SignatureDoesNotMatch");
     }
 
+    @ParameterizedTest
+    @EnumSource(names = {"COPY_OBJECT", "UPLOAD_PART_COPY", "COMPLETE_MULTIPART_UPLOAD"})
+    void aKeyThatIsRestrictedDuringACopyCommitsNothing(Operation operation) throws Exception {
+        Call call = call(rowOf(operation), USES.get(0));
+        List<FileEntry> before = files();
+        s3.beforeChange.set(() -> {
+            assertThatCode(() -> Files.writeString(s3.keys, Fixture.profile("owner", "buckets = spare")))
+                    .doesNotThrowAnyException();
+            eventually(() -> send("HEAD", "/sales").status() == 403);
+        });
+
+        try (Call.Wire wire = new Call.Wire(s3.endpoint.address()).write(call.text())) {
+            Call.Response response = wire.read(true);
+            boolean isEarly = response.headers().containsKey("transfer-encoding");
+            assertThat(isEarly ? wire.readChunks() : response.body()).contains("AccessDenied");
+        }
+        assertThat(files()).isEqualTo(before);
+    }
+
+    @Test
+    void aKeyStillWorksOnTheNextDay() throws Exception {
+        put("/sales/a", "today");
+        s3.now = s3.now.plus(Duration.ofDays(1));
+
+        put("/sales/a", "tomorrow");
+    }
+
+    private List<FileEntry> files() {
+        return s3.list("", null, 1_000);
+    }
+
     /** Creates the objects and the upload that the row's request needs, and returns that request. */
     private Call call(Row row, Use use) throws Exception {
         s3.write(use.bucket() + "/a", "old");
@@ -142,10 +177,10 @@ class AuthorizationTest extends WithEndpoint {
 
     private void assertRejected(String name, Row row, Callable<Call.Response> request, String outcome)
             throws Exception {
-        List<FileEntry> before = s3.list("", null, 1_000);
+        List<FileEntry> before = files();
 
         boolean hasBody = !row.request().startsWith("HEAD");
         assertThat(request.call().outcome()).as(name).isEqualTo(hasBody ? outcome : "403");
-        assertThat(s3.list("", null, 1_000)).as(name).isEqualTo(before);
+        assertThat(files()).as(name).isEqualTo(before);
     }
 }

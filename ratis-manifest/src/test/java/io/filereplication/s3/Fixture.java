@@ -39,6 +39,8 @@ import java.util.function.UnaryOperator;
 final class Fixture extends InMemoryFileReplication implements AutoCloseable {
     static final String SECRET = "0123456789abcdefghij";
 
+    /** Runs once, before the next change is created. */
+    final AtomicReference<Runnable> beforeChange = new AtomicReference<>(() -> {});
     /** Runs once, just before the next commit. */
     final AtomicReference<Callable<?>> beforeCommit = new AtomicReference<>();
     /** The next commit takes effect, but reports an unknown outcome. */
@@ -152,6 +154,7 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
 
     @Override
     public FileChange change() {
+        beforeChange.getAndSet(() -> {}).run();
         FileChange real = super.change();
         AtomicBoolean isOpen = new AtomicBoolean(true);
         openChanges.incrementAndGet();
