@@ -4,7 +4,6 @@ import io.filereplication.client.MemberConnections.AdminCall;
 import io.filereplication.log.Reasons;
 import io.filereplication.time.Timeouts;
 import java.io.IOException;
-import java.net.Socket;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -223,9 +222,7 @@ public final class AdminClient {
 
     /** Returns if something listens at {@code address}. Sends nothing. */
     public void probe(String address) throws IOException {
-        try (Socket socket = new Socket()) {
-            socket.connect(connections.resolve(address), REQUEST_TIMEOUT.toIntExact(TimeUnit.MILLISECONDS));
-        }
+        connections.probe(address, Duration.ofMillis(REQUEST_TIMEOUT.toLong(TimeUnit.MILLISECONDS)));
     }
 
     /** Returns true if this server can resolve the host in {@code address}. Blocks only for its first lookup. */

@@ -271,6 +271,11 @@ public final class MemberConnections implements AutoCloseable {
         return names.await(address);
     }
 
+    /** See {@link HostNames#probe}. */
+    void probe(String address, Duration timeout) throws IOException {
+        names.probe(address, timeout);
+    }
+
     /** Redirects the connections to {@code host}, which has lost an address. */
     public void onMove(String host) {
         for (Connection each : connections.values()) {

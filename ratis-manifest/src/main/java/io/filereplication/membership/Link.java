@@ -101,12 +101,14 @@ final class Link {
      * A port that is blocked although its node runs.
      *
      * @param failedLookup says why this node knows no address of that port, if that is the cause
+     * @param dialled the addresses at which this node's last probe of that port has failed
      */
     record Obstacle(
             boolean isInbound,
             boolean isDataPort,
             boolean isRaftPort,
-            @Nullable String failedLookup) {
+            @Nullable String failedLookup,
+            @Nullable String dialled) {
         String describe(String peer) {
             String ports = isDataPort && isRaftPort
                     ? "the Raft port and the data port"
@@ -114,6 +116,7 @@ final class Link {
             return isInbound
                     ? peer + " cannot connect to " + ports + " of this node"
                     : "this node cannot connect to " + ports + " of " + peer
+                            + (dialled == null ? "" : " at " + dialled)
                             + (failedLookup == null ? "" : ", because " + failedLookup);
         }
     }
@@ -139,6 +142,7 @@ final class Link {
     private Port raft = new Port(false, 0);
     private Port data = new Port(false, 0);
     private @Nullable String failedLookup;
+    private @Nullable String dialled;
     private @Nullable ReachReport report;
     private int obstacleRounds;
     /** True from the member's first reply after a start or an outage, until it reports that it reaches this node. */
@@ -207,9 +211,10 @@ final class Link {
                     true,
                     report.dataBlocked().contains(self),
                     report.raftBlocked().contains(self),
+                    null,
                     null);
         }
-        return data.state() == State.BLOCKED ? new Obstacle(false, true, false, failedLookup) : null;
+        return data.state() == State.BLOCKED ? new Obstacle(false, true, false, failedLookup, dialled) : null;
     }
 
     /** Returns true if both ports have responded in the last round, and the member reports so many working links. */
@@ -315,6 +320,7 @@ final class Link {
         failedLookup = failure != null && Reasons.root(failure) instanceof UnknownHostException unknown
                 ? Reasons.of(unknown)
                 : null;
+        dialled = failure != null && Reasons.unwrap(failure) instanceof ConnectException all ? Reasons.of(all) : null;
     }
 
     synchronized void onArrivals(long bytes) {

@@ -189,10 +189,7 @@ public record LocalStatus(
         displaced().ifPresent(problems::add);
         puller.problem().map(Code.HISTORY_MISMATCH::problem).ifPresent(problems::add);
         puller.undeleted().map(Code.DELETE_BLOCKED::problem).ifPresent(problems::add);
-        long withoutRoom = stats.get(PullNumber.WITHOUT_ROOM);
-        if (withoutRoom > 0) {
-            problems.add(diskFull(withoutRoom + " missing files").with("files", withoutRoom));
-        }
+        tooFullToPull(stats).ifPresent(problems::add);
         long blocked = stats.get(PullNumber.BLOCKED);
         if (blocked > 0) {
             problems.add(Code.PATH_BLOCKED
@@ -211,6 +208,12 @@ public record LocalStatus(
         }
         problems.addAll(PrivateAccess.problems());
         return problems;
+    }
+
+    /** The problem of the pulls that wait for space, if there are any. */
+    public static Optional<Problem> tooFullToPull(PullerStats stats) {
+        long files = stats.get(PullNumber.WITHOUT_ROOM);
+        return files > 0 ? Optional.of(diskFull(files + " missing files").with("files", files)) : Optional.empty();
     }
 
     /** The problem of {@code files} that find no space, such as "3 missing files". */

@@ -1,5 +1,6 @@
 package io.filereplication.stream;
 
+import io.filereplication.ids.RaftIds;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.HashMap;
@@ -8,6 +9,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
@@ -68,6 +70,12 @@ public final class AddressBook {
             return override;
         }
         return hasAddress(member) ? member.getDataStreamAddress() : defaults.get(member.getId());
+    }
+
+    /** Returns true if the member's Raft address, or the data stream address named for it, has this host. */
+    public boolean isAt(RaftPeer member, String host) {
+        return Stream.of(member.getAddress(), addressOf(member))
+                .anyMatch(address -> address != null && RaftIds.host(address).equals(host));
     }
 
     /** Completes with the named or the learned address. Concurrent calls share one request. Never blocks. */

@@ -219,8 +219,9 @@ final class DataStreamConnection {
                 return client;
             }
         }
-        // Without the lock, because this reads TLS files, and may wait for the first lookup of the peer's name.
-        InetAddress target = names.await(address()).getAddress();
+        // Without the lock, because this reads TLS files, and may wait for a lookup and a probe of the peer's
+        // addresses.
+        InetAddress target = names.select(address()).getAddress();
         dialled = target;
         DataStreamClient built = HostNames.buildClient(address(), target, newClient()::build);
         synchronized (lock) {
@@ -296,6 +297,7 @@ final class DataStreamConnection {
     }
 
     private void broken() {
+        names.doubt(address());
         onBroken.run();
         retire();
     }
@@ -505,6 +507,7 @@ final class DataStreamConnection {
 
         @Override
         public void doubtConnection() {
+            names.doubt(address());
             if (System.nanoTime() - createdNanos >= MIN_DOUBTED_AGE.toNanos() || hasMoved()) {
                 broken();
             }

@@ -3,8 +3,6 @@ package io.filereplication.stream;
 import io.filereplication.time.Scheduler;
 import io.filereplication.workaround.HostNames;
 import java.io.IOException;
-import java.net.InetSocketAddress;
-import java.nio.channels.SocketChannel;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -26,7 +24,6 @@ import java.util.concurrent.CompletionException;
  * <p>Thread-safe. Never blocks.
  */
 public final class PortProbes {
-    private static final int CONNECT_TIMEOUT_MILLIS = 1_500;
     private static final long SECOND_NANOS = 1_000_000_000;
     private static final Duration RECENT_BYTES = Duration.ofSeconds(2);
 
@@ -73,15 +70,14 @@ public final class PortProbes {
         }
         recent.values().removeIf(each -> each.hasExpired(second));
         CompletableFuture<Void> begun =
-                names.resolve(address).thenAcceptAsync(PortProbes::open, scheduler::executeSoon);
+                names.resolve(address).thenAcceptAsync(known -> open(address), scheduler::executeSoon);
         recent.put(address, new Probe(second, begun));
         return begun;
     }
 
-    private static void open(InetSocketAddress port) {
-        // An interrupt ends the connect of a channel, so a closing server does not wait for the timeout.
-        try (SocketChannel channel = SocketChannel.open()) {
-            channel.socket().connect(port, CONNECT_TIMEOUT_MILLIS);
+    private void open(String address) {
+        try {
+            names.probe(address, HostNames.CONNECT_TIMEOUT);
         } catch (IOException e) {
             throw new CompletionException(e);
         }

@@ -122,7 +122,7 @@ public final class TlsProbe {
         Attempt attempt = new Attempt();
         boolean isRejected;
         try (attempt) {
-            isRejected = !attempt.isServed(names.await(address));
+            isRejected = !attempt.isServed(names.select(address));
         } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
             // If the member closes the connection while this node still writes, a reset overtakes its alert.
             isRejected = !(Reasons.root(e) instanceof SocketTimeoutException);

@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletionException;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.exceptions.RaftException;
 import org.jspecify.annotations.Nullable;
@@ -194,6 +195,16 @@ final class LinkTest {
         assertThat(verdict.data()).isEqualTo(data);
         assertThat(verdict.obstacle() == null ? null : verdict.obstacle().describe("it"))
                 .isEqualTo(obstacle);
+    }
+
+    @Test
+    void aBlockedDataPortIsReportedWithTheDialledAddresses() {
+        String dialled = "192.0.2.1:6002 (Connect timed out) or 192.0.2.2:6002 (Connection refused)";
+        link.onDataPortProbeEnd(
+                new CompletionException(new ConnectException(dialled).initCause(new IOException("the last one"))));
+
+        assertThat(after("7 RAFT").obstacle().describe("it"))
+                .isEqualTo("this node cannot connect to the data port of it at " + dialled);
     }
 
     @ParameterizedTest(name = "{0}")

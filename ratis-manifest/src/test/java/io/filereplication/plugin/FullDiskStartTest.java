@@ -129,7 +129,7 @@ class FullDiskStartTest {
         }
     }
 
-    private static boolean run(String... command) throws IOException, InterruptedException {
+    static boolean run(String... command) throws IOException, InterruptedException {
         Process process = new ProcessBuilder(command).start();
         return process.waitFor(60, TimeUnit.SECONDS) && process.exitValue() == 0;
     }

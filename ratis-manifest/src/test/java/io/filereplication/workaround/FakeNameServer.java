@@ -1,5 +1,6 @@
 package io.filereplication.workaround;
 
+import io.filereplication.time.Scheduler;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.util.List;
@@ -9,12 +10,17 @@ import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 
 /** Answers the lookups of {@link HostNames} from a table. */
-final class FakeNameServer implements HostNames.Resolver {
+public final class FakeNameServer implements HostNames.Resolver {
     private final Map<String, List<InetAddress>> hosts = new ConcurrentHashMap<>();
     private volatile Runnable beforeReply = () -> {};
 
+    /** Returns names that look each host up at its first use, on the caller's thread. */
+    public HostNames newNames(Scheduler scheduler) {
+        return new HostNames("test", scheduler, Runnable::run, this);
+    }
+
     /** Without addresses, the lookups of {@code host} fail. */
-    void set(String host, String... addresses) {
+    public void set(String host, String... addresses) {
         hosts.put(host, Stream.of(addresses).map(FakeNameServer::ip).toList());
     }
 

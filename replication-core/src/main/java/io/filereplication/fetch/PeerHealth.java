@@ -20,6 +20,9 @@ public final class PeerHealth {
     static final long BUSY_NANOS = TimeUnit.SECONDS.toNanos(2);
     static final long LACKING_NANOS = TimeUnit.SECONDS.toNanos(1);
     static final long REST_NANOS = TimeUnit.SECONDS.toNanos(60);
+    /** For this long after a move, a rejection may still come from the node at the peer's former address. */
+    static final long MOVING_NANOS = TimeUnit.SECONDS.toNanos(5);
+
     static final long BAD_COPY_NANOS = TimeUnit.MINUTES.toNanos(30);
     private static final int MAX_PEERS = 1_024;
     private static final int MAX_BAD_COPIES = 1_024;
@@ -72,8 +75,23 @@ public final class PeerHealth {
     }
 
     /** Records that authentication with the peer failed in either direction. */
-    public void failedAuthentication(NodeId peer) {
-        setCondition(peer, Condition.RESTING, REST_NANOS);
+    public synchronized void failedAuthentication(NodeId peer) {
+        if (ticker.nanoTime() - of(peer).movingUntil < 0) {
+            failed(peer);
+        } else {
+            setCondition(peer, Condition.RESTING, REST_NANOS);
+        }
+    }
+
+    /**
+     * Records that the peer has another address. This ends its rest, because another node may have replied at the old
+     * one. Its bad copies stay recorded, because they were authenticated.
+     */
+    public synchronized void moved(NodeId peer) {
+        of(peer).movingUntil = ticker.nanoTime() + MOVING_NANOS;
+        if (condition(peer) == Condition.RESTING) {
+            of(peer).condition = Condition.WELL;
+        }
     }
 
     /** Records that the peer sent bytes of {@code path} that did not match their digest. */

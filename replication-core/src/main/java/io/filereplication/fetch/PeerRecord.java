@@ -42,6 +42,7 @@ final class PeerRecord {
     PeerHealth.Condition condition = PeerHealth.Condition.WELL;
     long conditionUntil;
     long lackingUntil;
+    long movingUntil;
 
     @Nullable
     Long slowBytesNanos;
@@ -64,7 +65,7 @@ final class PeerRecord {
         long now = ticker.nanoTime();
         this.ticker = ticker;
         this.standing = new Races.Standing(now);
-        roundTripExpiry = nextProbe = sentNanos = pausedUntil = lackingUntil = absentUntil = now;
+        roundTripExpiry = nextProbe = sentNanos = pausedUntil = lackingUntil = movingUntil = absentUntil = now;
     }
 
     /** The shortest recent round trip, because queues and cold code can only add to it; 0 before the first one. */

@@ -196,16 +196,20 @@ public final class FileServer implements AutoCloseable {
     }
 
     private boolean rejectUnproven(ProofFailure failure, String why, WatchedChannel out) throws IOException {
+        // A node that waits to be added gets the hellos for the member that had its address.
+        boolean mayBeMisdirected =
+                failure == ProofFailure.HELLO_TAG && !members.members().contains(self);
         if (failure == ProofFailure.UNKNOWN_SESSION || failure == ProofFailure.WITHDRAWN_SECRET) {
             // Each restart and each rotation ends sessions. If the sender lacks the secret, its next hello fails.
             LOG.debug("{}: the sender must open a new session: {}", log, why);
-        } else if (failure == ProofFailure.HELLO_TAG && !members.members().contains(self)) {
-            // A node that waits to be added gets the hellos for the member that had its address.
+        } else if (mayBeMisdirected) {
             LOG.debug("{}: a hello may be meant for another node: {}", log, why);
         } else {
             log.failure(LOG, "refused an unauthenticated message: {}", why);
         }
-        counters.unproven(failure);
+        if (!mayBeMisdirected) {
+            counters.unproven(failure);
+        }
         return sendOneOfFew(Unproven.message(), capacity.unprovenAnswers, out);
     }
 

@@ -87,6 +87,28 @@ class OriginFirstResolverTest {
     }
 
     @Test
+    void aMoveEndsTheRestOfAPeerButNotItsBadCopies() {
+        health.sentBadBytes(ORIGIN, PATH);
+        health.failedAuthentication(ORIGIN);
+
+        health.moved(ORIGIN);
+
+        assertThat(resolver.candidates(ORIGIN, FilePath.of("another"))).startsWith(ORIGIN);
+        assertThat(candidates()).endsWith(ORIGIN);
+    }
+
+    @Test
+    void aLateRejectionFromTheFormerAddressStartsNoRest() {
+        health.moved(ORIGIN);
+        health.failedAuthentication(ORIGIN);
+        assertThat(candidates()).endsWith(ORIGIN);
+
+        scheduler.advance(Duration.ofNanos(PeerHealth.MOVING_NANOS));
+        health.failedAuthentication(ORIGIN);
+        assertThat(candidates()).doesNotContain(ORIGIN);
+    }
+
+    @Test
     void theNumberOfRememberedPeerFailuresIsBounded() {
         for (int i = 0; i < 5_000; i++) {
             health.failed(NodeId.of("m" + i));

@@ -246,6 +246,22 @@ class ServerAdversaryTest extends ServerAdversaryFixture {
         assertAllIsAsIn(state);
     }
 
+    /** A node with a new disk and a new id gets the hellos for the member that it replaces. */
+    @Test
+    void aNodeCountsAHelloForAnotherIdOnlyWhileItIsAMember() throws Exception {
+        byte[] misdirected =
+                Wired.copy(new ClientHandshake(ServingNode.credentials(CLIENT), NodeId.of("former"), random).hello());
+
+        node.members.remove(SERVER);
+        assertThat(serve(misdirected)).containsExactly(Unproven.message());
+        assertThat(serve(new byte[3])).containsExactly(Unproven.message());
+        assertThat(node.server().stats().authFailures()).isEqualTo(Map.of(ProofFailure.MALFORMED, 1L));
+
+        node.members.add(SERVER);
+        assertThat(serve(misdirected)).containsExactly(Unproven.message());
+        assertThat(node.server().stats().authFailures()).containsEntry(ProofFailure.HELLO_TAG, 1L);
+    }
+
     /** A repeated or invalid counter is refused, even with a valid tag and another item. */
     @Test
     void aCounterCannotBeReusedForADifferentRequest() throws Exception {
