@@ -101,6 +101,10 @@ public interface FileChange extends AutoCloseable {
      * Begins a put whose bytes the program writes piece by piece, for example as they arrive from a network. No thread
      * waits between two pieces. Finish or close the file before the commit.
      *
+     * <p>Pass the size if you know it. A file that cannot fit then fails here, whereas one of unknown size first pushes
+     * the whole trash out. The size is only a hint, so compare it with the received bytes before
+     * {@link NewFile#finish}.
+     *
      * @param sizeHint the expected size in bytes, for which disk space is reserved; 0 if unknown
      */
     default NewFile create(FilePath path, long sizeHint) throws StorageException {

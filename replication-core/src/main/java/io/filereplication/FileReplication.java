@@ -209,6 +209,33 @@ public interface FileReplication {
     }
 
     /**
+     * Opens the version of {@code path} that is current at this call, or a later one, on whichever member it was
+     * written. Waits as {@link #awaitCurrent} does, and then for the bytes, which this node pulls first. A path that is
+     * replaced all the time does not starve the caller. {@link OpenFile#entry} tells which version was opened.
+     *
+     * <pre>{@code
+     * try (OpenFile file = files.openCurrent(path, Duration.ofSeconds(30))) {
+     *     file.newInputStream().transferTo(out);
+     * }
+     * }</pre>
+     *
+     * <p>In a program's own implementation of this interface, the default calls {@link #awaitCurrent} only once, and
+     * asks {@link #verify} if a missing file is excluded.
+     *
+     * @param timeout covers the whole call
+     * @throws FileNotRegisteredException if there is no such file, or if it is deleted before its bytes arrive
+     * @throws FileNotLocalException if the bytes are missing after {@code timeout}, or at once if this node's filter
+     *     excludes the file
+     * @throws StorageException of the kind {@link StorageException.Kind#BUSY} if no quorum has replied after
+     *     {@code timeout}
+     */
+    default OpenFile openCurrent(FilePath path, Duration timeout)
+            throws IOException, StorageException, InterruptedException {
+        return new CurrentVersion(this, path, timeout, entry -> verify(entry, 0) == Verified.UNWANTED)
+                .openAfter(awaitCurrent());
+    }
+
+    /**
      * Gives this node's copy of exactly this content a path, for a reader that cannot use {@link #open(FileEntry)},
      * such as SQLite. Creates the hard link {@code target}, which stays valid until you delete it, even if the file is
      * replaced or deleted, or the node closes. Needs no leader, and does not wait for missing bytes.
@@ -217,11 +244,11 @@ public interface FileReplication {
      * until you delete the link. The link is not fsynced, and a repair of the node's copy does not change it, so create
      * it again after a restart.
      *
-     * @param target must not exist yet; in an existing directory outside the storage root, on the same file system
+     * @param target must not exist yet; in an existing directory outside the storage root, on the same mount
      * @return {@code target}
      * @throws FileNotLocalException if this node does not have the bytes
      * @throws StorageException if {@code target} cannot be created; of the kind {@link StorageException.Kind#NO_LINKS}
-     *     if it is on another file system
+     *     if it is on another mount
      */
     default Path link(FileEntry entry, Path target) throws IOException, StorageException {
         throw new UnsupportedOperationException("link");
@@ -243,7 +270,7 @@ public interface FileReplication {
      * <p>If a program has replaced a file below the storage root, the view may have to wait until that file is
      * registered, or until a scan has repaired the path.
      *
-     * @param directory must not exist yet; outside the storage root, on the same file system
+     * @param directory must not exist yet; outside the storage root, on the same mount
      * @throws StorageException of the kind {@link StorageException.Kind#BUSY} if, after {@code timeout}, a file is
      *     missing, this node has not reached a leader since its start, or it has unregistered files of another history
      */
@@ -279,7 +306,7 @@ public interface FileReplication {
      * <p>The views are in a new subdirectory of {@code directory}, so several callers and processes may name the same
      * one. This call deletes the subdirectories that killed processes have left there, and nothing else.
      *
-     * @param directory is created if necessary; outside the storage root, on the same file system
+     * @param directory is created if necessary; outside the storage root, on the same mount
      * @throws StorageException if no directory can be created there
      */
     default FollowedViews follow(String prefix, Path directory) throws StorageException {
@@ -295,8 +322,8 @@ public interface FileReplication {
     /**
      * Completes when this node has applied everything that was committed before this call. Reads after that are
      * linearizable, whatever Ratis's read option is. Costs one round trip to a quorum, which concurrent calls share.
-     * During an election, with members of 0.2.0 or older, and with a manifest inside the application's state machine,
-     * it costs a log entry. Without a quorum it fails with {@link ChangeRefusedException} after about 30 s.
+     * During an election, and with a manifest inside the application's state machine, it costs a log entry. Without a
+     * quorum it fails with {@link ChangeRefusedException} after about 30 s.
      */
     CompletableFuture<Void> awaitCurrent();
 

@@ -1,5 +1,6 @@
 package io.filereplication;
 
+import java.io.InputStream;
 import java.nio.ByteBuffer;
 
 /**
@@ -9,6 +10,16 @@ import java.nio.ByteBuffer;
  */
 public interface OpenFile extends AutoCloseable {
     FilePath path();
+
+    /**
+     * The version that this file shows, for example for an ETag and a content type. Every file from
+     * {@link FileReplication#openCurrent} has one, and so has every file that a node or the fake has opened.
+     *
+     * @throws UnsupportedOperationException if a program's own implementation has none
+     */
+    default FileEntry entry() {
+        throw new UnsupportedOperationException(path() + " was opened without its entry: use openCurrent");
+    }
 
     /** The prefix digests, which authenticate the chunks. The last one is the digest of the whole file. */
     PrefixDigests digests();
@@ -23,7 +34,53 @@ public interface OpenFile extends AutoCloseable {
      */
     int read(ByteBuffer target, long position) throws StorageException;
 
+    /** Like {@link #newInputStream(long, long)}, for the whole file. */
+    default InputStream newInputStream() {
+        return newInputStream(0, sizeBytes());
+    }
+
+    /**
+     * Returns an unbuffered stream of exactly {@code length} bytes from {@code position}, for one thread at a time. If
+     * another program has truncated the file, a read throws an {@link java.io.EOFException}, so the stream never ends
+     * early.
+     *
+     * <p><b>Closing the stream closes this file,</b> so you can pass the stream to a framework that closes it. The
+     * stream has no resources of its own: to read several ranges, close only the file.
+     *
+     * @throws IllegalArgumentException if the range does not lie within {@link #sizeBytes()}
+     */
+    default InputStream newInputStream(long position, long length) {
+        return new OpenFileStream(this, position, length);
+    }
+
     /** Closes the file. Idempotent. */
     @Override
     void close();
+
+    /** Returns {@code content} with {@code entry} as its {@link #entry()}. */
+    @Internal
+    static OpenFile of(FileEntry entry, OpenFile content) {
+        record Version(FileEntry entry, OpenFile content) implements OpenFile {
+            @Override
+            public FilePath path() {
+                return content.path();
+            }
+
+            @Override
+            public PrefixDigests digests() {
+                return content.digests();
+            }
+
+            @Override
+            public int read(ByteBuffer target, long position) throws StorageException {
+                return content.read(target, position);
+            }
+
+            @Override
+            public void close() {
+                content.close();
+            }
+        }
+        return new Version(entry, content);
+    }
 }

@@ -32,6 +32,7 @@ final class Snippets {
             import io.filereplication.manifest.*;
             import io.filereplication.plugin.*;
             import io.filereplication.wire.ClusterSecrets;
+            import java.io.EOFException;
             import java.io.IOException;
             import java.io.InputStream;
             import java.io.OutputStream;

@@ -87,10 +87,9 @@ import org.jspecify.annotations.Nullable;
  * is simpler:
  *
  * <ul>
- *   <li>It behaves like one node that is never behind and never fails. No
- *       {@link io.filereplication.OutcomeUnknownException} or {@link io.filereplication.TooFewCopiesException} occurs,
- *       each registered file is local, and any requested number of copies exists immediately. To test your handling of
- *       these, override a method.
+ *   <li>It behaves like one node that is never behind and never fails. Each registered file is local, and any requested
+ *       number of copies exists immediately. To test your handling of failures, call
+ *       {@link #failNextCommit(IOException)}, or override a method.
  *   <li>There is no storage root, so {@link #registerAsync} finds only files that are registered already. A view has
  *       copies of the files, and {@link #link} makes a copy too.
  *   <li>Asynchronous calls are complete when they return. When a commit returns, its {@linkplain #setEvents events} are
@@ -127,6 +126,9 @@ public class InMemoryFileReplication implements FileReplication {
     /** Events are queued under this object's lock, which gives them their order, and delivered without it. */
     private final Queue<Runnable> deliveries = new ConcurrentLinkedQueue<>();
 
+    /** Each element throws the failure of one commit. */
+    private final Queue<Call<?>> failures = new ConcurrentLinkedQueue<>();
+
     private @Nullable Announcements announcements;
 
     public InMemoryFileReplication() {
@@ -154,6 +156,26 @@ public class InMemoryFileReplication implements FileReplication {
             announcements.readiness(true);
         }
         deliverEvents();
+    }
+
+    /**
+     * Makes the next commit fail with {@code failure}, such as a {@link io.filereplication.TooFewCopiesException}. That
+     * commit has no effect, even with an {@link io.filereplication.OutcomeUnknownException}. A put is a commit, and so
+     * is the delete of a registered file. Each call fails one more commit.
+     */
+    public void failNextCommit(IOException failure) {
+        Objects.requireNonNull(failure, "failure");
+        failures.add(() -> {
+            throw failure;
+        });
+    }
+
+    /** Like {@link #failNextCommit(IOException)}, for a problem of the disk. */
+    public void failNextCommit(StorageException failure) {
+        Objects.requireNonNull(failure, "failure");
+        failures.add(() -> {
+            throw failure;
+        });
     }
 
     private void deliverEvents() {
@@ -248,7 +270,7 @@ public class InMemoryFileReplication implements FileReplication {
         return false;
     }
 
-    private boolean deleteUnconditionally(FilePath path) throws IOException {
+    private boolean deleteUnconditionally(FilePath path) throws IOException, StorageException, InterruptedException {
         try (InMemoryChange change = new InMemoryChange()) {
             change.delete(path);
             var unused = change.commit();
@@ -301,21 +323,21 @@ public class InMemoryFileReplication implements FileReplication {
         if (content == null) {
             throw new FileNotRegisteredException(path);
         }
-        return new OpenContent(path, content);
+        return OpenFile.of(Objects.requireNonNull(manifest.get(path)), new OpenContent(path, content));
     }
 
     @Override
     public OpenFile open(FileEntry entry) throws IOException, StorageException {
         // Through open(FilePath) if possible, so that a test which overrides that method sees this call too.
         try {
-            return FileReplication.super.open(entry);
+            return OpenFile.of(entry, FileReplication.super.open(entry));
         } catch (FileNotLocalException | FileNotRegisteredException e) {
             synchronized (this) {
                 Earlier earlier = deleted.get(Key.of(entry));
                 if (earlier == null) {
                     throw e;
                 }
-                return new OpenContent(entry.path(), earlier.content());
+                return OpenFile.of(entry, new OpenContent(entry.path(), earlier.content()));
             }
         }
     }
@@ -476,7 +498,8 @@ public class InMemoryFileReplication implements FileReplication {
         // Through a copy, because a callback on the timer's thread would delay all other timeouts.
         var unused = Timeouts.failAfter(timeout, arrival.copy()).whenComplete((entry, failure) -> {
             if (!arrival.isDone()) {
-                Thread thread = new Thread(() -> arrival.completeExceptionally(failure), SELF + "-continuations");
+                Exception late = LocalFileReplication.notLocal(path, timeout, "no such file is registered");
+                Thread thread = new Thread(() -> arrival.completeExceptionally(late), SELF + "-continuations");
                 thread.setDaemon(true);
                 thread.start();
             }
@@ -557,7 +580,11 @@ public class InMemoryFileReplication implements FileReplication {
     }
 
     private List<FileEntry> apply(InMemoryChange draft, Change change, Map<FilePath, Content> puts)
-            throws ChangeRefusedException {
+            throws IOException, StorageException, InterruptedException {
+        Call<?> failure = failures.poll();
+        if (failure != null) {
+            var unused = failure.call();
+        }
         List<FileEntry> entries;
         Map<CompletableFuture<FileEntry>, FileEntry> arrived = new LinkedHashMap<>();
         synchronized (this) {
@@ -770,7 +797,7 @@ public class InMemoryFileReplication implements FileReplication {
         }
 
         @Override
-        public List<FileEntry> commit() throws IOException {
+        public List<FileEntry> commit() throws IOException, StorageException, InterruptedException {
             return apply(this, toChange(manifest, clock.instant()), puts);
         }
 

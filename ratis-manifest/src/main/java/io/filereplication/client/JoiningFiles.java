@@ -245,6 +245,13 @@ public final class JoiningFiles implements FileReplication {
     }
 
     @Override
+    public OpenFile openCurrent(FilePath path, Duration timeout)
+            throws IOException, StorageException, InterruptedException {
+        return this.<OpenFile, IOException, InterruptedException>call(
+                timeout, (files, left) -> files.openCurrent(path, left));
+    }
+
+    @Override
     public Path link(FileEntry entry, Path target) throws IOException, StorageException {
         return call(NO_TIMEOUT, (files, left) -> files.link(entry, target));
     }

@@ -2,6 +2,7 @@ package io.filereplication.client;
 
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
+import io.filereplication.CurrentVersion;
 import io.filereplication.DeletedFile;
 import io.filereplication.EmptiedTrash;
 import io.filereplication.FileEntry;
@@ -44,6 +45,7 @@ import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -155,12 +157,18 @@ public final class LocalFileReplication extends Writes {
     public OpenFile open(FileEntry entry) throws IOException, StorageException {
         Opening opening = store.open(entry.path(), entry.sha256(), entry.sizeBytes());
         if (opening instanceof Opening.Opened opened) {
-            return opened.file();
+            return OpenFile.of(entry, opened.file());
         }
         boolean unverified =
                 opening instanceof Opening.NotReady && node.puller().verifySoon(entry);
         throw new FileNotLocalException(
                 entry.version(), unverified ? "its bytes are being verified" : "its bytes are not here yet");
+    }
+
+    @Override
+    public OpenFile openCurrent(FilePath path, Duration timeout)
+            throws IOException, StorageException, InterruptedException {
+        return new CurrentVersion(this, path, timeout, entry -> !node.puller().wants(entry)).openAfter(currentIndex());
     }
 
     @Override
@@ -191,7 +199,7 @@ public final class LocalFileReplication extends Writes {
             // The timeout begins after the check, so that a short one does not fail for a file that is here.
             node.callbacks().own().execute(() -> {
                 completeIfReadable(registered, done);
-                var unused = node.scheduler().orTimeout(done, timeout);
+                failAfter(timeout, done, path, "its bytes are being verified");
             });
             return node.handOver(done);
         }
@@ -200,7 +208,23 @@ public final class LocalFileReplication extends Writes {
             node.puller().hurry(registered);
         }
         checkOnArrival(node.puller().awaitLocal(path, atLeast), done);
-        return node.handOver(node.scheduler().orTimeout(done, timeout));
+        boolean isExcluded = registered != null && !node.puller().wants(registered);
+        failAfter(timeout, done, path, isExcluded ? "this node's filter excludes it" : "its bytes have not arrived");
+        return node.handOver(done);
+    }
+
+    private void failAfter(Duration timeout, CompletableFuture<FileEntry> done, FilePath path, String ifRegistered) {
+        var unused = node.scheduler().orTimeout(done.copy(), timeout).whenComplete((entry, failure) -> {
+            if (failure instanceof TimeoutException) {
+                String cause = node.manifest().get(path) == null ? "no such file is registered" : ifRegistered;
+                done.completeExceptionally(notLocal(path, timeout, cause));
+            }
+        });
+    }
+
+    static TimeoutException notLocal(FilePath path, Duration timeout, String cause) {
+        return new TimeoutException(
+                path + " is not on this node after " + timeout.toMillis() + " ms, because " + cause);
     }
 
     private void checkOnArrival(CompletableFuture<FileEntry> arrival, CompletableFuture<FileEntry> done) {

@@ -29,6 +29,7 @@ import io.filereplication.StorageException;
 import io.filereplication.testing.CapturedLog;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.OutputStream;
 import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
@@ -276,6 +277,44 @@ abstract class FileReplicationContract {
         assertThat(files().delete(old.path())).isFalse();
         assertThat(files().get(old.path())).isNull();
         assertThatThrownBy(() -> files().open(old.path())).isInstanceOf(FileNotRegisteredException.class);
+    }
+
+    @Test
+    void anOpenFileKnowsItsEntry() throws Exception {
+        FilePath path = FilePath.of("current/a");
+        assertThatThrownBy(() -> files().openCurrent(path, LONG)).isInstanceOf(FileNotRegisteredException.class);
+        FileEntry old = put("current/a", "old");
+        FileEntry next = files().put(path, source("new"), HOT);
+
+        try (OpenFile current = files().openCurrent(path, LONG);
+                OpenFile byPath = files().open(path);
+                OpenFile byEntry = files().open(old)) {
+            assertThat(read(current)).isEqualTo("new");
+            assertThat(List.of(current.entry(), byPath.entry(), byEntry.entry()))
+                    .containsExactly(next, next, old);
+        }
+    }
+
+    @Test
+    void aStreamHasExactlyItsRangeAndClosesItsFile() throws Exception {
+        try (OpenFile file = files().open(put("stream/a", "0123456789"))) {
+            assertThat(file.newInputStream().readAllBytes()).asString().isEqualTo("0123456789");
+            assertThat(file.newInputStream(10, 0).read()).isEqualTo(-1);
+            for (long[] range : new long[][] {{-1, 1}, {0, -1}, {0, 11}, {11, 0}, {1, Long.MAX_VALUE}}) {
+                assertThatThrownBy(() -> file.newInputStream(range[0], range[1]))
+                        .isInstanceOf(IllegalArgumentException.class)
+                        .hasMessageContaining("the 10 bytes of stream/a");
+            }
+            InputStream range = file.newInputStream(2, 5);
+            assertThat(range.read()).isEqualTo('2');
+            assertThat(range.skip(1)).isOne();
+            assertThat(range.readAllBytes()).asString().isEqualTo("456");
+            assertThat(range.skip(1)).isZero();
+
+            range.close();
+
+            assertThatThrownBy(file.newInputStream()::read).isInstanceOf(IOException.class);
+        }
     }
 
     @Test

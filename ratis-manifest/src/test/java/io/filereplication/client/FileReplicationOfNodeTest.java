@@ -18,6 +18,8 @@ import io.filereplication.status.Members;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.ByteArrayInputStream;
+import java.io.EOFException;
+import java.io.InputStream;
 import java.nio.channels.Channels;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -92,6 +94,20 @@ class FileReplicationOfNodeTest extends FileReplicationContract {
                 .isInstanceOf(StorageException.class)
                 .hasMessageContaining("inside the storage root");
         assertThat(inside.getParent()).doesNotExist();
+    }
+
+    @Test
+    void aTruncatedFileFailsItsStreamInsteadOfEndingIt() throws Exception {
+        FileEntry entry = put("truncated/a", "the truncated file");
+        try (InputStream in = files().openCurrent(entry.path(), LONG).newInputStream()) {
+            Files.writeString(directory.resolve("files/truncated/a"), "the");
+
+            assertThatThrownBy(in::readAllBytes)
+                    .isInstanceOf(EOFException.class)
+                    .hasMessageContaining("truncated/a");
+        } finally {
+            files().delete(entry.path());
+        }
     }
 
     @Test

@@ -14,6 +14,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FollowedViews;
 import io.filereplication.StorageException;
+import io.filereplication.TooFewCopiesException;
 import io.filereplication.manifest.Manifest;
 import java.nio.file.FileSystem;
 import java.nio.file.Files;
@@ -21,6 +22,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -46,6 +48,21 @@ class InMemoryFileReplicationTest extends FileReplicationContract {
     @Override
     FileReplication files() {
         return files;
+    }
+
+    @Test
+    void eachGivenFailureEndsOneCommitWithoutAnEffect() throws Exception {
+        FileEntry kept = put("failing/kept", "kept");
+        TooFewCopiesException few = new TooFewCopiesException(kept.path(), 2, 1, Map.of());
+        StorageException full = new StorageException(StorageException.Kind.NO_ROOM, "full");
+        files.failNextCommit(few);
+        files.failNextCommit(full);
+
+        assertThatThrownBy(() -> put("failing/new", "new")).isSameAs(few);
+        assertThatThrownBy(files.deleteAsync(kept.path())::join).cause().isSameAs(full);
+
+        assertThat(files.list("failing/", null, 10)).containsExactly(kept);
+        assertThat(files.delete(kept.path())).isTrue();
     }
 
     @Test

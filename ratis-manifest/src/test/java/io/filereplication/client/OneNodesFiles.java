@@ -58,7 +58,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
  * A {@link FileReplication} of one node without peers. Puller, store, manifest and writer are real. The log, the disk
  * and the clock are simulated, and everything runs on the test's thread.
  */
-public final class OneNodesFiles {
+public final class OneNodesFiles implements AutoCloseable {
     public static final NodeId SELF = NodeId.of("n1");
     public static final int MAX_PUTS = 50;
     private static final AtomicLong SECONDS = new AtomicLong(1_700_000_000);
@@ -253,6 +253,7 @@ public final class OneNodesFiles {
         time.advance(Duration.ofMinutes(1));
     }
 
+    @Override
     public void close() {
         files.close();
         puller.close();

@@ -18,6 +18,7 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
 import java.nio.channels.ReadableByteChannel;
@@ -44,6 +45,7 @@ final class CallRows {
             FileChange.attach(byte[]) FileChange.attributes(FilePath,Attributes) FileChange.copies(int)
             FileChange.delete(FilePath) FileChange.expect(FilePath,FileEntry)
             FollowedViews.onNewView(Runnable) Lease.directory() Lease.view()
+            OpenFile.digests() OpenFile.entry() OpenFile.path() OpenFile.sizeBytes()
             ReplicatedGroup.addProblemSource(Code,Supplier) ReplicatedGroup.addProblemSource(Supplier)
             ReplicatedGroup.allowBootstrap() ReplicatedGroup.answer(ByteString) ReplicatedGroup.catchUpCompleted()
             ReplicatedGroup.caughtUpIndex() ReplicatedGroup.changeMembers() ReplicatedGroup.files()
@@ -295,9 +297,16 @@ final class CallRows {
                 Needs.FILE,
                 cell -> cell.files().open(cell.file().path()).close());
         add(
-                "FileReplication.open(FileEntry)",
+                "FileReplication.openCurrent(FilePath,Duration)",
+                Needs.LOG,
+                cell -> cell.files()
+                        .openCurrent(cell.file().path(), cell.timeout())
+                        .close());
+        add(
+                "OpenFile.read(ByteBuffer,long) OpenFile.newInputStream() OpenFile.newInputStream(long,long)"
+                        + " OpenFile.close() FileReplication.open(FileEntry)",
                 Needs.FILE,
-                cell -> cell.files().open(cell.file()).close());
+                CallRows::readStream);
         add(
                 "FileReplication.link(FileEntry,Path)",
                 Needs.FILE,
@@ -374,6 +383,12 @@ final class CallRows {
                 Needs.DISK,
                 cell -> cell.group().openControlSocket(cell.directory()));
         add("ReplicatedGroup.drain(Duration)", Needs.DISK, cell -> cell.group().drain(cell.timeout()), Trait.DISTURBS);
+    }
+
+    private static void readStream(Arguments cell) throws Exception {
+        try (InputStream in = cell.files().open(cell.file()).newInputStream()) {
+            assertThat(in.readAllBytes()).asString(UTF_8).isEqualTo(CONTENT);
+        }
     }
 
     private static void registerTree(Arguments cell) throws Exception {

@@ -18,6 +18,7 @@ import io.filereplication.Internal;
 import io.filereplication.Lsn;
 import io.filereplication.ManifestListener;
 import io.filereplication.NodeId;
+import io.filereplication.OpenFile;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.PinnedWaits;
 import io.filereplication.Problem.Code;
@@ -193,6 +194,7 @@ class CallTableTest {
                                 FileReplication.class,
                                 FileChange.class,
                                 FileChange.NewFile.class,
+                                OpenFile.class,
                                 FollowedViews.class,
                                 FollowedViews.Lease.class,
                                 ReplicatedGroup.class,

@@ -746,7 +746,7 @@ public final class LocalDisk implements Disk {
         return new StorageException(
                 StorageException.Kind.NO_LINKS,
                 "The files in " + root + " cannot be linked into " + target
-                        + ": both must be on the same file system with hard links, and have the same owner",
+                        + ": both must be on the same mount of a file system with hard links, and have the same owner",
                 cause);
     }
 

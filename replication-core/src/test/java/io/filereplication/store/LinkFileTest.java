@@ -142,7 +142,7 @@ final class LinkFileTest {
                     .isInstanceOfSatisfying(
                             StorageException.class,
                             failure -> assertThat(failure.kind()).isEqualTo(StorageException.Kind.NO_LINKS))
-                    .hasMessageContaining("same file system");
+                    .hasMessageContaining("the same mount");
         } finally {
             Files.delete(other);
         }

@@ -7,12 +7,10 @@ import io.filereplication.FileNotLocalException;
 import io.filereplication.FileNotRegisteredException;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
-import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
-import java.io.EOFException;
 import java.io.IOException;
-import java.nio.ByteBuffer;
+import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HashSet;
@@ -125,9 +123,10 @@ class Models {
             if (stored == null || (loaded != null && loaded.is(version, stored))) {
                 return;
             }
-            try (OpenFile words = files.open(stored.words());
-                    OpenFile weights = files.open(stored.weights())) {
-                loaded = new Loaded(Model.parse(version, read(words), read(weights)), stored.digests());
+            try (InputStream words = files.open(stored.words()).newInputStream();
+                    InputStream weights = files.open(stored.weights()).newInputStream()) {
+                loaded = new Loaded(
+                        Model.parse(version, words.readAllBytes(), weights.readAllBytes()), stored.digests());
                 Files.writeString(note, version);
             }
         } catch (FileNotLocalException | FileNotRegisteredException e) {
@@ -149,16 +148,6 @@ class Models {
                 .collect(Collectors.toMap(FileEntry::path, entry -> entry));
         Stored stored = new Stored(entries.get(words), entries.get(path(version, "weights")));
         return stored.words() == null || stored.weights() == null ? Optional.empty() : Optional.of(stored);
-    }
-
-    private static byte[] read(OpenFile file) throws IOException, StorageException {
-        ByteBuffer bytes = ByteBuffer.allocate(Math.toIntExact(file.sizeBytes()));
-        while (bytes.hasRemaining()) {
-            if (file.read(bytes, bytes.position()) < 0) {
-                throw new EOFException(file.path() + " was truncated");
-            }
-        }
-        return bytes.array();
     }
 
     private static FilePath path(String version, String name) {

@@ -42,7 +42,7 @@ public final class ViewCommand extends ControlCommand {
     @Parameters(
             index = "1",
             paramLabel = "DIRECTORY",
-            description = "A new directory outside the node's storage root, on the same file system.")
+            description = "A new directory outside the node's storage root, on the same mount.")
     private Path directory = Path.of("");
 
     @Option(names = "--follow", description = "Creates a new view after each change, until you stop the command.")

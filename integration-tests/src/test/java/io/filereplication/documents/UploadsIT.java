@@ -1,0 +1,84 @@
+package io.filereplication.documents;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.filereplication.Attributes;
+import io.filereplication.FileChange;
+import io.filereplication.FilePath;
+import io.filereplication.FileReplication;
+import io.filereplication.client.InMemoryFileReplication;
+import io.filereplication.cluster.TestCluster;
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.EOFException;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Runs the recipes of "Uploads and downloads" in docs/files.md. */
+@Tag("slow")
+class UploadsIT {
+    private static final int BYTES = 2_000_000;
+
+    private final byte[] content = new byte[BYTES];
+
+    @TempDir
+    Path directory;
+
+    @Test
+    void aMemberDownloadsWhatAnotherHasJustUploaded() throws Exception {
+        new Random(1).nextBytes(content);
+        try (TestCluster cluster = new TestCluster(directory, 2).start()) {
+            ByteArrayOutputStream out = new ByteArrayOutputStream();
+            Map<String, Object> reader = Map.of("files", cluster.node(2).files(), "out", out);
+            assertThat(run("files.openCurrent(", reader, "status")).isEqualTo(404);
+
+            upload(cluster.node(1).files(), content);
+
+            assertThat(run("files.openCurrent(", reader, "status")).isEqualTo(206);
+            assertThat(out.toByteArray()).isEqualTo(Arrays.copyOfRange(content, 1_000, 1_500));
+        }
+    }
+
+    @Test
+    void anUploadThatEndsEarlyRegistersNothing() {
+        FileReplication files = new InMemoryFileReplication();
+
+        assertThatThrownBy(() -> upload(files, new byte[BYTES - 1])).isInstanceOf(EOFException.class);
+
+        assertThat(files.list("", null, 1)).isEmpty();
+    }
+
+    @Test
+    void thePagesHaveEachFileOnce() throws Exception {
+        FileReplication files = new InMemoryFileReplication();
+        List<String> paths = IntStream.range(1_000, 1_250)
+                .mapToObj(number -> "attachments/" + number)
+                .toList();
+        try (FileChange change = files.change()) {
+            for (String path : paths) {
+                change.write(FilePath.of(path), Attributes.NONE, out -> {});
+            }
+            change.commit();
+        }
+
+        assertThat(run("List<String> names", Map.of("files", files), "names")).isEqualTo(paths);
+    }
+
+    private void upload(FileReplication files, byte[] body) throws Exception {
+        Map<String, Object> given = Map.of("files", files, "in", new ByteArrayInputStream(body));
+        assertThat(run("change.create(", given, "length")).isEqualTo((long) BYTES);
+    }
+
+    private Object run(String words, Map<String, Object> given, String result) throws Exception {
+        return Snippets.run(ExistingProgram.snippet(words), given, List.of(result), directory.resolve("classes"))
+                .get(0);
+    }
+}
