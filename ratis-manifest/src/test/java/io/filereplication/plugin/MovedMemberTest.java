@@ -1,57 +1,64 @@
 package io.filereplication.plugin;
 
-import static org.awaitility.Awaitility.await;
+import static io.filereplication.plugin.EmbeddedMember.peersOf;
+import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
-import io.filereplication.pull.PullNumber;
 import java.io.IOException;
-import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.concurrent.TimeUnit;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.netty.NettyConfigKeys;
-import org.apache.ratis.protocol.RaftGroup;
-import org.apache.ratis.util.NetUtils.StaticResolution;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.condition.EnabledOnOs;
-import org.junit.jupiter.api.condition.OS;
 
-/** The name of a member leads to another node for a while. Ratis's table of names stands in for the name server. */
-@Tag("slow")
-@Timeout(180)
-@EnabledOnOs(value = OS.LINUX, disabledReason = "needs 127.0.0.2")
+/** The Raft configuration keeps the old addresses of a member that has moved. Only the settings have the new ones. */
+@Tag("long")
 class MovedMemberTest {
-    private static final String HOST = "moved-member.invalid";
-    /** Shorter than the minute for which a peer rests. */
-    private static final Duration TIMEOUT = Duration.ofSeconds(40);
-
     @AutoClose
     private final LocalCluster cluster = new LocalCluster();
 
     @Test
-    void aMemberThatFailedAuthenticationIsTriedAgainWhenItsNameMoves() throws Exception {
-        // A listener, because a voter would fetch the file for a hold request, which ignores the rest.
-        EmbeddedMember n1 = cluster.member("n1").asListener();
-        EmbeddedMember n2 = cluster.member("n2").with(peer -> peer.setDataStreamAddress(HOST + ":" + n1.dataPort()));
-        RaftGroup group = cluster.group(n1, n2);
-        StaticResolution.put(HOST, "127.0.0.1");
-        ReplicatedGroup writer = start(n2, group, "127.0.0.2");
-        ReplicatedGroup reader = start(n1, group, "127.0.0.1");
-        await().atMost(TIMEOUT).until(writer::fullyCaughtUp);
-        writer.files().put(FilePath.of("a"), cluster.source("a".repeat(2 << 20)), Attributes.NONE);
-        await().atMost(TIMEOUT).until(() -> reader.pullStats().get(PullNumber.AUTH_FAILURE) > 0);
+    @Timeout(value = 90, unit = TimeUnit.SECONDS)
+    void aSnapshotIsFetchedAtTheNewAddress() throws Exception {
+        EmbeddedMember before = cluster.member("n1");
+        Path source = cluster.source("content");
+        try (FileReplicationNode first = cluster.start(node(before, before))) {
+            for (int i = 0;
+                    first.server().getDivision(cluster.id()).getRaftLog().getStartIndex() <= 0;
+                    i++) {
+                first.files().put(FilePath.of("file-" + i), source, Attributes.NONE);
+            }
+        }
+        EmbeddedMember moved = cluster.member("n1");
+        EmbeddedMember joining = cluster.member("n2");
 
-        StaticResolution.put(HOST, "127.0.0.2");
+        cluster.start(node(moved, moved));
+        FileReplicationNode second = cluster.start(
+                node(joining).setAddresses(peersOf(moved, joining)).setJoining(true));
+        second.files().awaitLocal(FilePath.of("file-0"), Duration.ofSeconds(60)).join();
 
-        await().atMost(TIMEOUT).until(() -> Files.exists(n1.files().resolve("a")));
+        assertThat(second.prometheusMetrics()).containsPattern("snapshot_installations_total\\S* 1\n");
+
+        // Ratis also closes a server by itself, after a long pause.
+        second.server().close();
+
+        assertThat(second.prometheusMetrics())
+                .as("a counter never goes back")
+                .containsPattern("snapshot_installations_total\\S* 1\n");
     }
 
-    private ReplicatedGroup start(EmbeddedMember member, RaftGroup group, String dataHost) throws IOException {
-        RaftProperties properties = member.properties();
-        NettyConfigKeys.DataStream.setHost(properties, dataHost);
-        return cluster.start(member.builder(group).setProperties(properties)).group(cluster.id());
+    private FileReplicationNode.Builder node(EmbeddedMember self, EmbeddedMember... listed) throws IOException {
+        RaftProperties properties = new RaftProperties();
+        RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, 20);
+        RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("1KB"));
+        RaftServerConfigKeys.Log.setPurgeGap(properties, 1);
+        RaftServerConfigKeys.Log.setPurgePreservationLogNum(properties, 1);
+        return self.nodeBuilder(cluster.group(listed)).setProperties(properties);
     }
 }
