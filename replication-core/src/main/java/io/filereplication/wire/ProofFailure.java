@@ -12,7 +12,10 @@ public enum ProofFailure {
     MALFORMED,
     /** A hello names a key id that is not accepted. */
     UNKNOWN_KEY,
-    /** The tag of a hello is wrong: another secret, cluster, group or receiver, or a changed message. */
+    /**
+     * The tag of a hello is wrong: another secret, cluster, group or receiver, or a changed message. A node counts this
+     * only while it is a member.
+     */
     HELLO_TAG,
     /** A hello was replayed after its session had been used or had ended. */
     REPEATED_HELLO,
