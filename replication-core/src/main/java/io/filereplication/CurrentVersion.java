@@ -71,7 +71,7 @@ public final class CurrentVersion {
     private @Nullable OpenFile openNextArrival(FileEntry oldest)
             throws IOException, StorageException, InterruptedException {
         requireWanted(oldest);
-        CompletableFuture<FileEntry> arrival = files.awaitLocal(path, Duration.ofSeconds(Long.MAX_VALUE));
+        CompletableFuture<FileEntry> arrival = files.awaitLocal(path, Duration.ofNanos(nanosLeft()));
         try {
             for (FileEntry newest = oldest; nanosLeft() > 0; ) {
                 try {
@@ -126,11 +126,15 @@ public final class CurrentVersion {
             return future.get(nanos, NANOSECONDS);
         } catch (ExecutionException | CancellationException e) {
             Throwable cause = Objects.requireNonNullElse(e.getCause(), e);
+            if (cause instanceof TimeoutException late) {
+                throw late;
+            }
             throw new StorageException("Cannot open " + path + ". " + cause.getMessage(), cause);
         }
     }
 
     private long nanosLeft() {
-        return Math.max(0, NANOSECONDS.convert(timeout)) - (System.nanoTime() - startNanos);
+        long elapsedNanos = System.nanoTime() - startNanos;
+        return Math.max(elapsedNanos, NANOSECONDS.convert(timeout)) - elapsedNanos;
     }
 }

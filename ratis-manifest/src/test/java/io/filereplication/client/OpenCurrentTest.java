@@ -106,6 +106,17 @@ class OpenCurrentTest {
                 .hasMessageContainingAll("hot", "no quorum", "20 ms");
     }
 
+    /** A program's own implementation may convert the timeout, and may not pass a cancellation on. */
+    @Test
+    void theWaitForTheBytesEndsWithTheCallsTimeout() throws Exception {
+        put("text");
+        files.onWait = () -> CompletableFuture.failedFuture(new TimeoutException());
+
+        assertThatThrownBy(() -> files.openCurrent(PATH, SHORT)).isInstanceOf(FileNotLocalException.class);
+
+        assertThat(files.waitNanos).isBetween(0L, SHORT.toNanos());
+    }
+
     @Test
     void theDefaultFailsAtOnceForAnExcludedFileAlsoIfItIsExcludedDuringTheWait() throws Exception {
         put("text");
@@ -173,6 +184,7 @@ class OpenCurrentTest {
         CompletableFuture<Void> current = CompletableFuture.completedFuture(null);
         Callable<CompletableFuture<FileEntry>> onWait = CompletableFuture::new;
         Verified verified = Verified.MISSING;
+        long waitNanos;
 
         CompletableFuture<FileEntry> arrive(FileEntry entry) {
             here.add(entry.sha256());
@@ -194,6 +206,7 @@ class OpenCurrentTest {
 
         @Override
         public CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout) {
+            waitNanos = timeout.toNanos();
             try {
                 return onWait.call();
             } catch (Exception e) {
