@@ -220,7 +220,8 @@ public interface FileReplication {
      * }</pre>
      *
      * <p>In a program's own implementation of this interface, the default calls {@link #awaitCurrent} only once, and
-     * asks {@link #verify} if a missing file is excluded.
+     * asks {@link #verify} if a missing file is excluded. The default opens a replaced version with
+     * {@link #open(FileEntry)}, so a wrapper must pass that method or this one on, or its callers can starve.
      *
      * @param timeout covers the whole call
      * @throws FileNotRegisteredException if there is no such file, or if it is deleted before its bytes arrive
