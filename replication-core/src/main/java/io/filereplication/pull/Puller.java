@@ -448,7 +448,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      */
     public void pause() {
         if (owner.call(() -> pulls.setPaused(true))) {
-            log.info(LOG, "pulling is paused until resume() or a restart");
+            log.info(LOG, "pulling is paused until resumePulling() or a restart");
         }
     }
 

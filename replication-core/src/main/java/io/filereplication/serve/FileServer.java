@@ -393,7 +393,7 @@ public final class FileServer implements AutoCloseable {
     public void pause() {
         if (!paused) {
             paused = true;
-            log.info(LOG, "serving is paused until resume() or a restart: peers get the answer 'busy'");
+            log.info(LOG, "serving is paused until resumeServing() or a restart: peers get the answer 'busy'");
         }
     }
 
