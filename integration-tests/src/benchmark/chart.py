@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the README's chart and the table in docs/performance.md from the committed report of ingest-links."""
+"""Writes the README's chart and the table in docs/internals/benchmarks.md from the committed report of ingest-links."""
 
 import argparse
 import json
@@ -154,15 +154,15 @@ def table(report):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("report", nargs="?", type=Path, default=REPORT, help="a new report, which replaces the committed one")
-    manual = DOCS / "performance.md"
+    document = DOCS / "internals" / "benchmarks.md"
     try:
         content = parser.parse_args().report.read_text("utf-8")
         report = Report(content)
-        page, tables = GENERATED.subn("\n".join(table(report)) + "\n", manual.read_text("utf-8"))
+        page, tables = GENERATED.subn("\n".join(table(report)) + "\n", document.read_text("utf-8"))
         if tables != 1:
-            raise ValueError(f"{manual} needs one pair of the comments around the generated table")
+            raise ValueError(f"{document} needs one pair of the comments around the generated table")
         (DOCS / "steady-writing.svg").write_text("\n".join(chart(report)) + "\n", "utf-8")
-        manual.write_text(page, "utf-8")
+        document.write_text(page, "utf-8")
         REPORT.write_text(content, "utf-8")
     except KeyError as error:
         parser.error(f"the report has no {error}. Run ingest-links with the sides file and ratis")

@@ -39,7 +39,7 @@ final class ChartTest {
             JsonObject result = element.getAsJsonObject();
             report.put(result.get("name").getAsString(), result.get("value").getAsDouble());
         }
-        table = Documents.section("docs/performance.md", "steady-writing")
+        table = Documents.section("docs/internals/benchmarks.md", "steady-writing")
                 .lines()
                 .filter(line -> line.startsWith("|"))
                 .skip(2)

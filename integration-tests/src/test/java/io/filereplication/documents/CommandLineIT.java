@@ -38,8 +38,12 @@ class CommandLineIT {
             blocks.forEach(script::add);
             script.add(sample.toString(), writingTranscript(sample)).add(stopping);
 
-            script.run("bash");
+            String said = script.run("bash");
 
+            String status = Documents.blocks(Documents.root().resolve("docs/cli.md"), "text")
+                    .get(0)
+                    .text();
+            assertThat(said).containsIgnoringWhitespaces(status.substring(0, status.indexOf("\nn1 ")));
             Path cluster = script.cluster();
             // A slow command adds lines of progress.
             assertThat(Files.readAllLines(cluster.resolve("transcript")))

@@ -10,13 +10,13 @@ import org.junit.jupiter.api.Test;
 
 /**
  * Documents contain shell blocks only where a test runs them: two in README.md (ReadmeTest), and all in docs/cli.md
- * (CommandLineIT), docs/operations.md and docs/runbook.md (OperationsIT), and docs/reading.md (ReadingIT). The
- * exception is docs/internals/benchmarks.md.
+ * (CommandLineIT), docs/operations.md and docs/runbook.md (OperationsIT), docs/reading.md (ReadingIT), and
+ * docs/deploy/backups.md (BucketBackupIT). The exception is docs/internals/benchmarks.md.
  */
 class ShellBlocksTest {
     private static final int IN_README = 2;
     private static final Set<String> RUN_WHOLE =
-            Set.of("benchmarks.md", "cli.md", "operations.md", "reading.md", "runbook.md");
+            Set.of("backups.md", "benchmarks.md", "cli.md", "operations.md", "reading.md", "runbook.md");
 
     @Test
     void everyShellBlockIsRunByATest() throws Exception {
