@@ -9,16 +9,19 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.pull.PullNumber;
 import java.io.ByteArrayInputStream;
+import java.io.File;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -86,6 +89,41 @@ class ContentIT {
             assertThat(inodes("c")).isEqualTo(inodes);
 
             aListenerBuildsAConcatenation();
+        }
+    }
+
+    @Test
+    void eachNodeJoinsPartsThatArriveOutOfOrderOrTwice() throws Exception {
+        try (TestCluster three = new TestCluster(directory, 3).holdingMajority()) {
+            cluster = three;
+            cluster.start();
+            int partBytes = LARGE.length / 3;
+            Map<Integer, FileEntry> parts = new TreeMap<>();
+            int turn = 0;
+            for (int number : List.of(3, 1, 1, 2)) {
+                var bytes = new ByteArrayInputStream(LARGE, (number - 1) * partBytes, partBytes);
+                FilePath path = FilePath.of(FilePath.HIDDEN_PREFIX + "upload/0000" + number);
+                parts.put(
+                        number,
+                        cluster.node(1 + turn++ % 3).files().put(path, Channels.newChannel(bytes), Attributes.NONE));
+            }
+            for (int node = 1; node <= 3; node++) {
+                File partial = cluster.storageRoot(node)
+                        .resolve(FilePath.RESERVED_SEGMENT + "/partial")
+                        .toFile();
+                await().atMost(Duration.ofMinutes(2))
+                        .until(() -> Stream.of(partial.listFiles()).anyMatch(file -> file.length() == LARGE.length));
+            }
+            long before = pulled(1) + pulled(2) + pulled(3);
+
+            try (FileChange change = cluster.node(2).files().change()) {
+                change.concatenate(FilePath.of("object"), List.copyOf(parts.values()), Attributes.NONE);
+                parts.values().forEach(part -> change.delete(part.path()));
+                change.commit();
+            }
+
+            cluster.assertConverged(Map.of("object", LARGE));
+            assertThat(pulled(1) + pulled(2) + pulled(3) - before).isLessThan(partBytes);
         }
     }
 

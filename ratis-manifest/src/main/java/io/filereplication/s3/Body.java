@@ -49,12 +49,13 @@ final class Body implements AutoCloseable {
     private FileChange.@Nullable NewFile file;
     private long sizeBytes;
 
-    /** Creates a body in memory. It computes the MD5, the SHA-256, and the {@code requested} checksums. */
+    /** Creates a body in memory. It computes the MD5, the CRC32C, the SHA-256, and the {@code requested} checksums. */
     Body(FileReplication files, Executor hashing, Set<Checksum> requested) {
         this.files = files;
         this.hashing = hashing;
         this.requested = requested;
         running.put(Checksum.MD5, Checksum.MD5.begin());
+        running.put(Checksum.CRC32C, Checksum.CRC32C.begin());
         for (Checksum each : requested) {
             if (each != Checksum.SHA256) {
                 running.computeIfAbsent(each, Checksum::begin);

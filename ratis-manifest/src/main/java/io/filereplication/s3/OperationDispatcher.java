@@ -5,6 +5,7 @@ import io.filereplication.FileReplication;
 import io.filereplication.StorageException;
 import java.time.InstantSource;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 
 /**
@@ -41,7 +42,7 @@ final class OperationDispatcher {
         this.reads = new ObjectReads(files, namespace, workers);
         this.writes = new ObjectWrites(files, namespace, reads, workers, clock);
         this.cleaner = new UploadCleaner(files, workers, clock);
-        this.uploads = new Uploads(files, namespace, reads, cleaner, workers, clock);
+        this.uploads = new Uploads(files, namespace, reads, cleaner, workers, clock, new ConcurrentHashMap<>());
     }
 
     /**

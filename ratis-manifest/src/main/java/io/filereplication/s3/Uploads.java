@@ -18,6 +18,7 @@ import java.security.SecureRandom;
 import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Base64;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HexFormat;
@@ -27,6 +28,7 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentMap;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
@@ -36,6 +38,8 @@ import org.jspecify.annotations.Nullable;
  * <p>Complete and Abort each delete the file {@link Upload#open} and expect its entry, so the log lets only one of them
  * happen. The parts are deleted afterwards, because 10,000 of them do not fit into the same change.
  * {@link UploadCleaner} deletes parts that were left.
+ *
+ * @param completing the end of the latest Complete of each upload that has a running one on this node
  */
 record Uploads(
         FileReplication files,
@@ -43,7 +47,8 @@ record Uploads(
         ObjectReads reads,
         UploadCleaner cleaner,
         Workers workers,
-        InstantSource clock) {
+        InstantSource clock,
+        ConcurrentMap<Upload, CompletableFuture<Boolean>> completing) {
     private static final long MIN_PART_BYTES = 5 << 20;
     private static final int COPY_BYTES = 1 << 20;
     /** The attribute of an open upload with the algorithm that each part must use. */
@@ -106,6 +111,8 @@ record Uploads(
         Map<String, String> attributes =
                 new HashMap<>(Map.of(ETag.ATTRIBUTE, body.etag().stored()));
         body.checksums().forEach((checksum, value) -> attributes.put(checksum.header(), value));
+        // With this checksum, a member can verify the part without a second SHA-256 while it joins the parts.
+        attributes.put(Checksum.CRC32C.header(), Base64.getEncoder().encodeToString(body.checksum(Checksum.CRC32C)));
         return commitPart(request, body, Attributes.of(attributes))
                 .thenApply(part -> Reply.empty(200).with(body));
     }
@@ -162,10 +169,26 @@ record Uploads(
         }
     }
 
+    /** A client that has timed out repeats its request, which waits here, so that it does not join the parts again. */
     CompletableFuture<Reply> complete(Request request, Body body, OperationDispatcher.Caller caller)
             throws S3Exception {
         Upload upload = Upload.of(request);
         SortedMap<Long, XmlElement> listed = listedParts(body);
+        Workers.Step<Reply> step = () -> complete(request, upload, listed, caller);
+        CompletableFuture<Boolean> ended = new CompletableFuture<>();
+        CompletableFuture<Boolean> previous = completing.put(upload, ended);
+        CompletableFuture<Reply> reply = (previous == null ? CompletableFuture.completedFuture(true) : previous)
+                .thenCompose(done -> Workers.on(workers.copying, step));
+        var unused = reply.whenComplete((result, failure) -> {
+            completing.remove(upload, ended);
+            ended.complete(true);
+        });
+        return reply;
+    }
+
+    private CompletableFuture<Reply> complete(
+            Request request, Upload upload, SortedMap<Long, XmlElement> listed, OperationDispatcher.Caller caller)
+            throws S3Exception {
         String etag = etagOf(listed.values());
         Reply reply = Reply.of(describe("CompleteMultipartUploadResult", upload.object())
                 .add("Location", request.rawPath())

@@ -5,27 +5,22 @@ import io.filereplication.FileEntry;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FilePath;
 import io.filereplication.OpenFile;
-import io.filereplication.Sha256;
 import io.filereplication.StorageException;
-import io.filereplication.disk.FileHasher;
 import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.PendingFile;
-import io.filereplication.store.PutFile;
+import io.filereplication.store.PutStore;
 import io.filereplication.time.Deadline;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Makes new files of registered ones, for copies, moves and concatenations. Waits for sources that are still on their
  * way to this node.
  */
-record FileCopier(LocalNode node) {
+record FileCopier(LocalNode node) implements PutStore.Sources {
 
     private static final Duration POLL = Duration.ofMillis(20);
 
@@ -47,38 +42,11 @@ record FileCopier(LocalNode node) {
     /** Keeps the bytes of {@code parts}, one after another, as the content of {@code target}. Verifies each part. */
     PendingFile concatenate(FilePath target, List<FileEntry> parts)
             throws IOException, StorageException, InterruptedException {
-        long sizeBytes = parts.stream().mapToLong(FileEntry::sizeBytes).sum();
-        ByteBuffer buffer = ByteBuffer.allocate(LocalFileChange.copyBytes(sizeBytes));
-        try (PutFile file = node.files().beginPut(target, sizeBytes)) {
-            if (parts.size() == 1) {
-                // The digest of the new file verifies the source.
-                copy(parts.get(0), buffer, file, bytes -> {});
-                PendingFile copy = file.finish();
-                if (!copy.sha256().equals(parts.get(0).sha256())) {
-                    copy.close();
-                    throw damaged(parts.get(0));
-                }
-                return copy;
-            }
-            for (FileEntry part : parts) {
-                MessageDigest digest = Sha256.newDigest();
-                copy(part, buffer, file, digest::update);
-                if (!Sha256.of(digest.digest()).equals(part.sha256())) {
-                    throw damaged(part);
-                }
-            }
-            return file.finish();
-        }
+        return node.files().concatenate(target, parts, this);
     }
 
-    private void copy(FileEntry part, ByteBuffer buffer, PutFile file, Consumer<ByteBuffer> hash)
-            throws IOException, StorageException, InterruptedException {
-        try (OpenFile in = open(part)) {
-            FileHasher.read(in::read, Long.MAX_VALUE, buffer, hash, file::write);
-        }
-    }
-
-    private StorageException damaged(FileEntry part) throws StorageException {
+    @Override
+    public StorageException damaged(FileEntry part) throws StorageException {
         node.files().doubt(part.path(), part.sha256());
         node.puller().enqueue(part);
         return new StorageException(
@@ -86,7 +54,8 @@ record FileCopier(LocalNode node) {
                 new FileNotLocalException(part.version(), "it is damaged"));
     }
 
-    private OpenFile open(FileEntry source) throws IOException, StorageException, InterruptedException {
+    @Override
+    public OpenFile open(FileEntry source) throws IOException, StorageException, InterruptedException {
         Deadline deadline = new Deadline(node.scheduler(), node.writer().timeout());
         boolean isRequested = false;
         while (true) {

@@ -12,6 +12,7 @@ import io.filereplication.store.PendingFile;
 import io.filereplication.store.PromiseResult;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.store.PutFile;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -272,6 +273,12 @@ class ForwardingFiles implements LocalFiles {
     @Override
     public PutFile beginPut(FilePath path, long sizeHint) throws StorageException {
         return files.beginPut(path, sizeHint);
+    }
+
+    @Override
+    public PendingFile concatenate(FilePath path, List<FileEntry> parts, Sources sources)
+            throws IOException, StorageException, InterruptedException {
+        return files.concatenate(path, parts, sources);
     }
 
     @Override

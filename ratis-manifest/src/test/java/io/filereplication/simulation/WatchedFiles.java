@@ -8,6 +8,7 @@ import io.filereplication.disk.PartialFile;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutFile;
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -97,6 +98,12 @@ final class WatchedFiles extends ForwardingFiles {
     @Override
     public PutFile beginPut(FilePath path, long sizeHint) throws StorageException {
         return ForwardingPending.after(super.beginPut(path, sizeHint), this::watched);
+    }
+
+    @Override
+    public PendingFile concatenate(FilePath path, List<FileEntry> parts, Sources sources)
+            throws IOException, StorageException, InterruptedException {
+        return watched(super.concatenate(path, parts, sources));
     }
 
     @Override

@@ -4,6 +4,7 @@ import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.fetch.FetchConfig;
+import io.filereplication.store.Store;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
@@ -169,6 +170,7 @@ public record PullerConfig(
                 + PullQueue.SMALL_HOLD_WORKERS
                 + Pulls.MAX_AT_ONCE
                 + Prefetches.MAX_UPLOADS
+                + Store.JOIN_THREADS
                 + BACKGROUND_THREADS;
     }
 

@@ -46,7 +46,7 @@ import org.slf4j.LoggerFactory;
  *
  * <ul>
  *   <li>this node does not need the file to publish an entry that is still missing here
- *   <li>no code in this process uses the file
+ *   <li>no code in this process uses the file, and no {@link Join} is about to
  *   <li>the round in which the file was promised is over
  *   <li>if the file was published through a link, that link is durable
  * </ul>
@@ -90,6 +90,7 @@ final class Collector {
     final Losses losses;
     final Trash trash;
     private final DigestStore digests;
+    private final Joins joins;
     private final StoreHost host;
     private final NodeLog log;
 
@@ -123,6 +124,7 @@ final class Collector {
             KeptFiles kept,
             PartialNames partials,
             DigestStore digests,
+            Joins joins,
             StoreHost host,
             NodeLog log,
             TrashLimits limits) {
@@ -131,6 +133,7 @@ final class Collector {
         this.kept = kept;
         this.partials = partials;
         this.digests = digests;
+        this.joins = joins;
         this.host = host;
         this.log = log;
         this.trash = new Trash(
@@ -305,7 +308,10 @@ final class Collector {
                 schedule(ROUND_END_DELAY, Kept.NEVER);
             }
             long round = host.round().getAsLong();
-            List<Kept> unneeded = unneeded();
+            List<Kept> unneeded = new ArrayList<>(unneeded());
+            if (unneeded.removeIf(file -> file.path() != null && joins.needs(file.sha256()))) {
+                schedule(ROUND_END_DELAY, Kept.NEVER);
+            }
             trash.expire();
             removeAll(unneeded.stream().filter(file -> file.isFree(round)).toList(), round);
             trash.trim();
@@ -409,7 +415,7 @@ final class Collector {
      */
     private void freeSpaceForTrashList(List<Kept> lost, long round) throws StorageException {
         abandonOnce();
-        boolean hasGarbage = false;
+        boolean hasGarbage = joins.discardHints();
         for (Kept file : unneeded()) {
             if (!isForTrash(file) && disk.isLastName(file.place())) {
                 hasGarbage |= remove(file, round, null) || file.isPromisedIn(round);

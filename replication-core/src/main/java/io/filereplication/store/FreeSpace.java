@@ -20,7 +20,8 @@ import java.util.concurrent.locks.Lock;
  * when the disk is too full for the trash's list of files.
  *
  * <ol>
- *   <li>Unneeded kept files (garbage) are deleted first. If they were promised, this class first ends the round.
+ *   <li>The hints of {@link Joins} are deleted first.
+ *   <li>Unneeded kept files (garbage) are next. If they were promised, this class first ends the round.
  *   <li>The trash is evicted last, the oldest file first, and only if no garbage is left.
  * </ol>
  *
@@ -49,6 +50,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
     private final Disk disk;
     private final SpaceReservations reservations;
     private final PartialNames partials;
+    private final Joins joins;
     private final Collector collector;
     private final Trash trash;
     private final StoreHost host;
@@ -59,12 +61,19 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
 
     private volatile long exhaustedBytes;
 
-    FreeSpace(Disk disk, PartialNames partials, Collector collector, Trash trash, StoreHost host) {
+    FreeSpace(
+            Disk disk,
+            SpaceReservations reservations,
+            PartialNames partials,
+            Joins joins,
+            Collector collector,
+            StoreHost host) {
         this.disk = disk;
-        this.reservations = new SpaceReservations(disk);
+        this.reservations = reservations;
         this.partials = partials;
+        this.joins = joins;
         this.collector = collector;
-        this.trash = trash;
+        this.trash = collector.trash;
         this.host = host;
         this.evicting = host.scheduler().newLock();
         this.exhaustedUntil = host.scheduler().nanoTime();
@@ -114,7 +123,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
     /** Reserves space for a file of this size, or throws {@link StorageException.Kind#NO_ROOM}. */
     Reservation reserve(long bytes) throws StorageException {
         try {
-            return reservations.reserve(bytes, this);
+            return withoutHints(() -> reservations.reserve(bytes, this));
         } catch (StorageException e) {
             rethrowUnlessReclaimable(e, bytes);
             long waiting = collect().stream()
@@ -134,7 +143,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         for (int retry = 0; ; retry++) {
             long evicted = evictions.get();
             try {
-                return attempt.run();
+                return withoutHints(attempt);
             } catch (StorageException e) {
                 rethrowUnlessReclaimable(e, bytes);
                 if (retry == 0) {
@@ -146,11 +155,24 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         }
     }
 
+    /** Runs {@code attempt}, and repeats it if it lacks space that hints have occupied. */
+    private <T> T withoutHints(Attempt<T> attempt) throws StorageException {
+        try {
+            return attempt.run();
+        } catch (StorageException e) {
+            if (e.kind() != StorageException.Kind.NO_ROOM || !joins.discardHints()) {
+                throw e;
+            }
+            return attempt.run();
+        }
+    }
+
     /**
      * Called after a switch has failed for lack of space. Creates a probe file, which triggers an eviction if the disk
      * has run out of inodes.
      */
     void afterFailedSwitch() throws StorageException {
+        joins.discardHints();
         String probe = partials.beginCopy();
         try {
             withSpace(0, () -> disk.write(Names.inPartial(probe))).close();

@@ -3,7 +3,9 @@ package io.filereplication.store;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
+import java.io.IOException;
 import java.util.List;
 import java.util.Objects;
 import java.util.function.LongConsumer;
@@ -25,6 +27,24 @@ public interface PutStore extends StoreQueries, FileSource {
      * @throws StorageException with {@link StorageException.Kind#BUSY} if the limit of concurrent puts is reached
      */
     PutFile beginPut(FilePath path, long sizeHint) throws StorageException;
+
+    /**
+     * Writes the bytes of {@code parts}, one after another, as the content of {@code path}, and verifies each part. The
+     * first parts may have been joined and verified already, and are then not opened.
+     *
+     * @throws StorageException like {@link #beginPut}, or the result of {@link Sources#damaged}
+     */
+    PendingFile concatenate(FilePath path, List<FileEntry> parts, Sources sources)
+            throws IOException, StorageException, InterruptedException;
+
+    /** Supplies the parts of {@link #concatenate}, on the thread of its caller. */
+    interface Sources {
+        /** Opens a part, and may wait until it is here. */
+        OpenFile open(FileEntry part) throws IOException, StorageException, InterruptedException;
+
+        /** Requests the repair of a part, and returns the failure of the concatenation. */
+        StorageException damaged(FileEntry part) throws StorageException;
+    }
 
     // Files that are registered in place.
 

@@ -19,6 +19,7 @@ import io.filereplication.disk.OpenBytes;
 import io.filereplication.disk.SpaceReservations;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.PutStore.Placed;
+import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -79,6 +80,30 @@ final class Puts {
         beginPut(maxPuts);
         try {
             return new Putting(path, sizeHint);
+        } catch (Throwable e) {
+            puts.decrementAndGet();
+            throw e;
+        }
+    }
+
+    /** See {@link PutStore#concatenate}. */
+    PendingFile concatenate(FilePath path, List<FileEntry> list, PutStore.Sources sources)
+            throws IOException, StorageException, InterruptedException {
+        beginPut(maxPuts);
+        long sizeBytes = list.stream().mapToLong(FileEntry::sizeBytes).sum();
+        try (Join join = parts.joins().begin(list.stream().map(Recipe.Part::of).toList(), null);
+                SpaceReservations.Reservation space = parts.space().reserve(sizeBytes - join.sizeBytes())) {
+            for (FileEntry part : list.subList(join.count(), list.size())) {
+                try (OpenFile in = sources.open(part)) {
+                    if (!join.appendChecked(part, in::read, space)) {
+                        throw sources.damaged(part);
+                    }
+                }
+            }
+            Written written = new Written(path, join.name, join.digests(), join.open(space));
+            join.detach();
+            unsynced.put(Names.of(path, written.sha256()), written);
+            return written;
         } catch (Throwable e) {
             puts.decrementAndGet();
             throw e;

@@ -43,7 +43,15 @@ public final class Recipe {
      * One part of a concatenated file. {@code path} says where to find the part, and is null if the
      * {@link ContentIndex} is used to find it.
      */
-    record Part(Sha256 sha256, long sizeBytes, @Nullable FilePath path) {}
+    record Part(Sha256 sha256, long sizeBytes, @Nullable FilePath path) {
+        static Part of(FileEntry file) {
+            return new Part(file.sha256(), file.sizeBytes(), file.path());
+        }
+
+        boolean matches(FileEntry file) {
+            return file.hasContent(sha256, sizeBytes) && (path == null || path.equals(file.path()));
+        }
+    }
 
     /** The path under which the members hold the recipe of {@code target}. */
     public static FilePath pathFor(FilePath target) {

@@ -4,8 +4,6 @@ import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
-import io.filereplication.PrefixDigests;
-import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
@@ -66,7 +64,7 @@ final class Reuse {
 
     private static final int MAX_RECIPES = 1_024;
 
-    /** Maximum time to wait for the parts of a concatenated file to arrive, before the file is fetched instead. */
+    /** Maximum time to wait for a part of a concatenated file, or for the list of parts, before the rest is fetched. */
     static final Duration PARTS_TIMEOUT = Duration.ofSeconds(5);
 
     /**
@@ -211,7 +209,7 @@ final class Reuse {
      */
     @Nullable
     Kept link(FileEntry source, FilePath target, Sharing sharing) throws StorageException {
-        return link(new Part(source.sha256(), source.sizeBytes(), source.path()), target, sharing, this::isRegistered);
+        return link(Part.of(source), target, sharing, this::isRegistered);
     }
 
     /**
@@ -254,15 +252,14 @@ final class Reuse {
      * Keeps the content of {@code entry} if this disk has it under another path or in the trash, or has its parts. The
      * caller has protected the entry's partial file from other threads, and has found no kept file.
      *
-     * @return true if the content is kept now
+     * @return true if the content is kept now. Otherwise the entry's partial file may have got its first parts
      */
     boolean find(FileEntry entry, Predicate<Sha256> mayBeArriving) throws StorageException {
         boolean isLarge = ContentIndex.covers(entry.sizeBytes());
         Kept linked = link(entry);
         linked = linked != null ? linked : linkUnregistered(entry, ContentInspector.NO_PROGRESS);
         kept.release(linked);
-        return linked != null
-                || (isLarge && (build(entry, List.of(whole(entry))) || build(entry, awaitParts(entry, mayBeArriving))));
+        return linked != null || (isLarge && (copy(entry) || build(entry, awaitList(entry), mayBeArriving)));
     }
 
     /**
@@ -387,7 +384,7 @@ final class Reuse {
             return true;
         }
         kept.update(file.name(), Kept::copyBegun);
-        if (build(entry, List.of(whole(entry)))) {
+        if (copy(entry)) {
             return true;
         }
         // The file may have been promised, so it is deleted only if a hash of it confirms the damage.
@@ -461,31 +458,54 @@ final class Reuse {
         return registered != null && registered.hasContentOf(file.entry());
     }
 
-    /**
-     * Copies the parts into the entry's partial file, where a hold request sees the progress, and keeps the result if
-     * it has the entry's content. Returns false if a part is not on this disk, or is damaged.
-     */
-    private boolean build(FileEntry entry, List<Part> partList) throws StorageException {
-        for (Part part : partList) {
-            if (part.sizeBytes() > 0 && !isHere(part)) {
+    /** Keeps a verified copy of a local file with the entry's content. Returns false if there is no intact one. */
+    private boolean copy(FileEntry entry) throws StorageException {
+        try (Opened source = open(whole(entry))) {
+            if (source == null) {
                 return false;
             }
         }
-        if (partList.isEmpty()) {
+        disk.delete(Names.inPartial(Names.of(entry))); // the copy may need its space
+        return build(entry, List.of(whole(entry)), content -> false);
+    }
+
+    /**
+     * Joins the parts, and keeps the result if it has the entry's content. If a part does not arrive, those before it
+     * become the entry's partial file, which a fetch verifies and continues.
+     */
+    private boolean build(FileEntry entry, List<Part> list, Predicate<Sha256> mayBeArriving) throws StorageException {
+        if (list.isEmpty()) {
             return false;
         }
         String name = Names.of(entry);
-        boolean isKept = false;
-        disk.delete(Names.inPartial(name));
-        try (SpaceReservations.Reservation space = parts.space().reserve(entry.sizeBytes());
-                Disk.Writer out = space.create(() -> parts.writeback().write(Names.inPartial(name)))) {
-            Building building = new Building(space, out);
-            for (Part part : partList) {
-                if (part.sizeBytes() > 0 && !building.append(part, partList.size() == 1)) {
-                    return false;
+        try (Join join = parts.joins().begin(list, entry);
+                SpaceReservations.Reservation space = parts.space().reserve(entry.sizeBytes() - join.sizeBytes())) {
+            for (Part part : list.subList(join.count(), list.size())) {
+                if (part.sizeBytes() == 0) {
+                    continue;
+                }
+                try (Opened opened = await(part, mayBeArriving)) {
+                    if (opened == null) {
+                        Seen fetched = disk.stat(Names.inPartial(name));
+                        if (join.sizeBytes()
+                                > (fetched == null ? 0 : fetched.stamp().sizeBytes())) {
+                            var unused = join.open(space).sync(); // reports any failed write
+                            disk.rename(Names.inPartial(join.name), Names.inPartial(name));
+                        }
+                        return false;
+                    }
+                    if (!join.append(part, opened::read, space)) {
+                        parts.log()
+                                .failure(
+                                        LOG,
+                                        "{} is damaged or unreadable, and will be verified again",
+                                        opened.source().place());
+                        contents.doubt(part.sha256(), opened.source().stamp());
+                        return false;
+                    }
                 }
             }
-            if (!building.hasher.digests().whole().equals(entry.sha256())) {
+            if (!join.digest().equals(entry.sha256())) {
                 parts.log()
                         .failure(
                                 LOG,
@@ -493,26 +513,28 @@ final class Reuse {
                                 entry.path());
                 return false;
             }
-            building.flush();
-            FileStamp stamp = out.sync();
-            parts.saveDigests(building.hasher.digests());
-            kept.release(replace(name, name, entry.path(), stamp, false));
-            isKept = true;
+            FileStamp stamp = join.open(space).sync();
+            parts.saveDigests(join.digests());
+            disk.delete(Names.inPartial(name));
+            kept.release(replace(join.name, name, entry.path(), stamp, false));
             return true;
-        } finally {
-            if (!isKept) {
-                disk.delete(Names.inPartial(name));
-            }
-        }
-    }
-
-    private boolean isHere(Part part) throws StorageException {
-        try (Opened opened = open(part)) {
-            return opened != null;
         }
     }
 
     private record Opened(Source source, Disk.Reader in) implements AutoCloseable {
+        /** A read error ends the source, so that it counts as damage, and not as a failure of the new file. */
+        int read(ByteBuffer target, long position) throws StorageException {
+            try {
+                return in.read(target, position);
+            } catch (StorageException e) {
+                if (e.kind() == StorageException.Kind.INTERRUPTED) {
+                    throw e;
+                }
+                LOG.debug("{} cannot be read", source.place(), e);
+                return -1;
+            }
+        }
+
         @Override
         public void close() {
             in.close();
@@ -536,80 +558,6 @@ final class Reuse {
             }
         }
         return null;
-    }
-
-    /**
-     * A file that is being written from local files. It is appended in full chunks, which can bypass the page cache.
-     */
-    private final class Building {
-        private final SpaceReservations.Reservation space;
-        private final Disk.Writer out;
-        private final PrefixHasher hasher = new PrefixHasher();
-        private final ByteBuffer buffer = ByteBuffer.allocate(PrefixDigests.CHUNK_BYTES);
-
-        Building(SpaceReservations.Reservation space, Disk.Writer out) {
-            this.space = space;
-            this.out = out;
-        }
-
-        /**
-         * Appends a part, and returns false if it is missing or damaged. The part's digest is checked only if it is the
-         * entire file ({@code isWhole}), because the running hash then already covers it.
-         */
-        boolean append(Part part, boolean isWhole) throws StorageException {
-            try (Opened opened = open(part)) {
-                if (opened == null) {
-                    return false;
-                }
-                boolean isIntact = copy(opened.in(), part.sizeBytes())
-                        && (!isWhole || hasher.digests().whole().equals(part.sha256()));
-                if (!isIntact) {
-                    parts.log()
-                            .failure(
-                                    LOG,
-                                    "{} is damaged or unreadable, and will be verified again",
-                                    opened.source().place());
-                    contents.doubt(part.sha256(), opened.source().stamp());
-                }
-                return isIntact;
-            }
-        }
-
-        /**
-         * Copies and hashes the source. Returns false after a read error, but throws after a write error.
-         * {@code FileHasher} cannot tell the two apart, and cannot fill one chunk from several parts.
-         */
-        private boolean copy(Disk.Reader in, long sizeBytes) throws StorageException {
-            for (long at = 0; at < sizeBytes; ) {
-                ByteBuffer piece = buffer.slice().limit((int) Math.min(buffer.remaining(), sizeBytes - at));
-                try {
-                    if (in.read(piece, at) <= 0) {
-                        return false;
-                    }
-                } catch (StorageException e) {
-                    if (e.kind() == StorageException.Kind.INTERRUPTED) {
-                        throw e;
-                    }
-                    LOG.debug("a source cannot be read", e);
-                    return false;
-                }
-                at += piece.position();
-                buffer.position(buffer.position() + piece.position());
-                hasher.update(piece.flip());
-                if (!buffer.hasRemaining()) {
-                    flush();
-                }
-            }
-            return true;
-        }
-
-        void flush() throws StorageException {
-            if (buffer.flip().hasRemaining()) {
-                space.use(buffer.remaining());
-                out.append(buffer);
-            }
-            buffer.clear();
-        }
     }
 
     /**
@@ -645,30 +593,39 @@ final class Reuse {
         }
     }
 
-    /**
-     * Returns the parts in the entry's {@link Recipe} once all are on this disk, or an empty list. Waiting is necessary
-     * because a node late in the relay chain may still be receiving the last part. The wait ends when the entry is
-     * committed, because that commit usually deletes the parts.
-     */
-    private List<Part> awaitParts(FileEntry entry, Predicate<Sha256> mayBeArriving) throws StorageException {
-        List<Part> partList = takeRecipe(entry);
+    /** Returns the parts of {@code entry} from its {@link Recipe} or from a hint, or an empty list. */
+    private List<Part> awaitList(FileEntry entry) throws StorageException {
+        Deadline deadline = new Deadline(parts.host().scheduler(), PARTS_TIMEOUT);
+        while (true) {
+            List<Part> recipe = takeRecipe(entry);
+            List<Part> list = recipe.isEmpty() ? parts.joins().guessParts(entry) : recipe;
+            if (list != null || deadline.isOver()) {
+                return list == null ? List.of() : list;
+            }
+            pause();
+        }
+    }
+
+    /** Opens a part, or returns null. Waits, because a node late in the relay chain may still be receiving it. */
+    private @Nullable Opened await(Part part, Predicate<Sha256> mayBeArriving) throws StorageException {
         Scheduler scheduler = parts.host().scheduler();
         Deadline deadline = new Deadline(scheduler, PARTS_TIMEOUT);
-        try {
-            for (Part part : partList) {
-                Deadline idle = new Deadline(scheduler, IDLE_PART_TIMEOUT);
-                while (part.sizeBytes() > 0 && !isHere(part)) {
-                    idle = mayBeArriving.test(part.sha256()) ? new Deadline(scheduler, IDLE_PART_TIMEOUT) : idle;
-                    FileEntry registered = parts.manifest().get(entry.path());
-                    if (deadline.isOver() || idle.isOver() || (registered != null && registered.hasContentOf(entry))) {
-                        return List.of();
-                    }
-                    scheduler.sleep(PARTS_POLL);
-                }
+        Deadline idle = new Deadline(scheduler, IDLE_PART_TIMEOUT);
+        while (true) {
+            Opened opened = open(part);
+            idle = mayBeArriving.test(part.sha256()) ? new Deadline(scheduler, IDLE_PART_TIMEOUT) : idle;
+            if (opened != null || deadline.isOver() || idle.isOver()) {
+                return opened;
             }
-            return partList;
+            pause();
+        }
+    }
+
+    private void pause() throws StorageException {
+        try {
+            parts.host().scheduler().sleep(PARTS_POLL);
         } catch (InterruptedException e) {
-            throw ContentInspector.interrupted("The wait for the parts of " + entry.path(), e);
+            throw ContentInspector.interrupted("The wait for the parts of a file", e);
         }
     }
 

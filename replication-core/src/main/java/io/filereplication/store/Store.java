@@ -25,6 +25,7 @@ import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.time.Scheduler;
 import io.filereplication.trash.Trash;
 import io.filereplication.trash.TrashLimits;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -71,6 +72,9 @@ public final class Store implements LocalFiles {
 
     /** Received files are fsynced on up to this many threads of the scheduler. */
     public static final int SYNC_THREADS = 32;
+
+    /** Parts are joined early on up to this many threads of the scheduler, which has them beside those of the pulls. */
+    public static final int JOIN_THREADS = 2;
 
     /** A log line names at most this many files. */
     private static final int MAX_LOGGED_NAMES = 10;
@@ -557,7 +561,8 @@ public final class Store implements LocalFiles {
     @Override
     public long received(FileEntry entry) throws StorageException {
         Seen onDisk = disk.stat(Names.inPartial(Names.of(entry)));
-        return onDisk == null ? 0 : onDisk.stamp().sizeBytes();
+        return parts.joins().joinedBytes(entry)
+                + (onDisk == null ? 0 : onDisk.stamp().sizeBytes());
     }
 
     @Override
@@ -607,6 +612,7 @@ public final class Store implements LocalFiles {
         }
         List<Kept> unpublished = losses.changed(entries, puts);
         collector.removed(unpublished);
+        parts.joins().changed(entries, puts);
         if (!unpublished.isEmpty() && isLossRecordScheduled.compareAndSet(false, true)) {
             scheduler.executeSoon(this::recordLosses);
         }
@@ -831,6 +837,12 @@ public final class Store implements LocalFiles {
     }
 
     @Override
+    public PendingFile concatenate(FilePath path, List<FileEntry> list, Sources sources)
+            throws IOException, StorageException, InterruptedException {
+        return puts.concatenate(path, list, sources);
+    }
+
+    @Override
     public boolean isPutting() {
         return puts.isPutting();
     }
@@ -913,6 +925,7 @@ public final class Store implements LocalFiles {
     @Override
     public void close() {
         collector.close();
+        parts.joins().close();
         switching.lock();
         try {
             journal.settle(parts.now());

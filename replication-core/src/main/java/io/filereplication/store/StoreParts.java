@@ -6,6 +6,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileHasher;
+import io.filereplication.disk.SpaceReservations;
 import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.PullStore.Switched;
@@ -29,6 +30,7 @@ record StoreParts(
         Collector collector,
         FreeSpace space,
         Writeback writeback,
+        Joins joins,
         ForeignFiles foreign,
         FileHasher hasher,
         NodeLog log,
@@ -41,7 +43,10 @@ record StoreParts(
         PartialNames partials = new PartialNames();
         KeptFiles kept = new KeptFiles(disk, partials, host);
         DigestStore digests = new DigestStore(disk);
-        Collector collector = new Collector(disk, journal, kept, partials, digests, host, log, limits);
+        SpaceReservations reservations = new SpaceReservations(disk);
+        Writeback writeback = new Writeback(disk, host.scheduler());
+        Joins joins = new Joins(disk, journal, partials, reservations, writeback, host);
+        Collector collector = new Collector(disk, journal, kept, partials, digests, joins, host, log, limits);
         return new StoreParts(
                 disk,
                 host,
@@ -50,8 +55,9 @@ record StoreParts(
                 partials,
                 digests,
                 collector,
-                new FreeSpace(disk, partials, collector, collector.trash, host),
-                new Writeback(disk, host.scheduler()),
+                new FreeSpace(disk, reservations, partials, joins, collector, host),
+                writeback,
+                joins,
                 new ForeignFiles(),
                 new FileHasher(host.scheduler(), host.clock()),
                 log,
@@ -87,6 +93,7 @@ record StoreParts(
     /** See {@link PullStore#watchSwitches}. Requires {@link #switching}. */
     void announce(Switched effect) {
         watchers.forEach(watcher -> watcher.accept(effect));
+        joins.published(effect.published());
     }
 
     Trash trash() {

@@ -93,9 +93,14 @@ final class ReuseTest {
 
     /** Simulates a pull that has no peer. Returns false if the store cannot supply the bytes from local files. */
     private boolean receive(FileEntry entry) throws StorageException {
+        return receive(entry, 0);
+    }
+
+    /** {@code joinedBytes} is the expected length of the partial file that a fetch would continue. */
+    private boolean receive(FileEntry entry, long joinedBytes) throws StorageException {
         try (PartialFile file = store.receive(entry)) {
             if (file.digests() == null) {
-                assertThat(file.length()).isZero();
+                assertThat(file.length()).isEqualTo(joinedBytes);
                 return false;
             }
             assertThat(store.keep(List.of(new Whole(file, file.digests())))).allMatch(Optional::isEmpty);
@@ -753,7 +758,7 @@ final class ReuseTest {
             disk.rot("small", 1);
         }
 
-        assertThat(receive(target)).isFalse();
+        assertThat(receive(target, isMissing ? LARGE.length : 0)).isFalse();
     }
 
     @Test
@@ -770,7 +775,7 @@ final class ReuseTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void aConcatenationStopsWaitingForAMissingPartWhenItIsCommittedOrTimesOut(boolean isCommitted) throws Exception {
+    void aConcatenationWaitsForAnArrivingPartUntilATimeoutEvenIfItIsCommitted(boolean isCommitted) throws Exception {
         FileEntry target = holdRecipe(largeAndOther(), A, entry("last", OTHER, 2));
         if (isCommitted) {
             register(target);
@@ -778,10 +783,9 @@ final class ReuseTest {
         long startNanos = fixture.scheduler.nanoTime();
 
         try (PartialFile arriving = store.receive(entry("last", OTHER, 2))) {
-            assertThat(receive(target)).isFalse();
+            assertThat(receive(target, LARGE.length)).isFalse();
         }
-        assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - startNanos))
-                .isEqualTo(isCommitted ? Duration.ZERO : Reuse.PARTS_TIMEOUT);
+        assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - startNanos)).isEqualTo(Reuse.PARTS_TIMEOUT);
     }
 
     @Test
@@ -789,7 +793,7 @@ final class ReuseTest {
         FileEntry target = holdRecipe(largeAndOther(), A, entry("excluded", OTHER, 2));
         long startNanos = fixture.scheduler.nanoTime();
 
-        assertThat(receive(target)).isFalse();
+        assertThat(receive(target, LARGE.length)).isFalse();
         assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - startNanos)).isEqualTo(Reuse.IDLE_PART_TIMEOUT);
     }
 
