@@ -15,6 +15,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.ReadableByteChannel;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -24,6 +25,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
+import java.util.zip.CRC32C;
 
 /**
  * The application's calls of the real {@link FileReplication} in one life. Each method blocks, and any call may fail.
@@ -230,6 +232,17 @@ final class Calls {
                 return change.commit();
             }
         });
+    }
+
+    /** Puts a part with its CRC32C, as S3 does. */
+    void putPart(FilePath path, byte[] content) {
+        CRC32C crc = new CRC32C();
+        crc.update(content);
+        byte[] value =
+                ByteBuffer.allocate(Integer.BYTES).putInt((int) crc.getValue()).array();
+        Attributes attributes = Attributes.of(
+                Map.of("x-amz-checksum-crc32c", Base64.getEncoder().encodeToString(value)));
+        put("put", request -> List.of(files.put(path, request.put(path, content, attributes), attributes)));
     }
 
     void concatenate(FilePath target, List<FileEntry> parts, byte[] content) {

@@ -14,7 +14,9 @@ import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
@@ -50,6 +52,8 @@ final class Disturbance {
     static final int FAIL_LOG = 100;
     /** An action that only {@link Variant#MOVES} has: registered files are moved, copied or concatenated. */
     static final int MOVE = 107;
+    /** An action that only {@link Variant#UPLOADS} has: a file is put in parts, as S3 does it. */
+    static final int UPLOAD = 108;
 
     private static final long SECOND = 1_000_000_000L;
     /** So few, that it happens to one of them more than once. */
@@ -154,6 +158,8 @@ final class Disturbance {
             delete();
         } else if (what == MOVE) {
             inProcess(node, "move", this::move);
+        } else if (what == UPLOAD) {
+            uploadInParts();
         } else if (what >= 103) {
             inProcess(node, "restore", calls -> {
                 if (faults.below(2) == 0) {
@@ -389,6 +395,44 @@ final class Disturbance {
         } else {
             calls.put(target, contentOf(source));
         }
+    }
+
+    /**
+     * Sends the parts to any nodes at once, and some twice or never. The node that ends last completes the upload.
+     * There are few directories, so that uploads also replace and delete each other's parts.
+     */
+    private void uploadInParts() {
+        String directory = FilePath.HIDDEN_PREFIX + "upload-" + faults.below(8);
+        List<FilePath> paths = IntStream.rangeClosed(1, 2 + faults.below(3))
+                .mapToObj(number -> FilePath.of(directory + "/0000" + number))
+                .toList();
+        AtomicInteger running = new AtomicInteger();
+        for (FilePath path : paths) {
+            int size = faults.below(6) == 0 ? PrefixDigests.CHUNK_BYTES + 1 : 400_000 + faults.below(300_000);
+            byte[] content = world.book().newContent(size);
+            for (int times = faults.below(12) == 0 ? faults.below(3) : 1; times > 0; times--) {
+                inProcess(any(world.nodes()), "part", calls -> {
+                    running.incrementAndGet();
+                    calls.putPart(path, content);
+                    if (running.decrementAndGet() == 0) {
+                        completeOrAbort(calls, paths);
+                    }
+                });
+            }
+        }
+    }
+
+    private void completeOrAbort(Calls calls, List<FilePath> paths) {
+        List<FileEntry> parts =
+                paths.stream().map(calls.files()::get).filter(Objects::nonNull).toList();
+        if (!parts.isEmpty() && faults.below(8) > 0) {
+            byte[] content = parts.stream()
+                    .map(this::contentOf)
+                    .reduce(world.book()::join)
+                    .orElseThrow();
+            calls.concatenate(any(PATHS), parts, content);
+        }
+        calls.change(Map.of(), Map.of(), new TreeSet<>(paths));
     }
 
     private byte[] contentOf(FileEntry entry) {

@@ -535,6 +535,7 @@ final class Promises {
         FileEntry current = log.head().entries().get(entry.path());
         return acknowledged.contains(entry.version())
                 && (current == null || !current.hasContentOf(entry))
+                && !entry.path().isHidden()
                 && !loss.isMoved();
     }
 

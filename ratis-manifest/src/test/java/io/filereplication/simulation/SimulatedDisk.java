@@ -24,10 +24,10 @@ final class SimulatedDisk implements Disk {
     static final String READ_ONLY_ERROR = "Injected: Read-only file system";
 
     private static final long SECOND = 1_000_000_000L;
-    private static final String OWN = FilePath.RESERVED_SEGMENT;
-    private static final String PARTIAL = OWN + "/partial/";
-    private static final String JOURNAL = OWN + "/journal-";
-    private static final String KEPT = OWN + "/kept/";
+    private static final String OWN = FilePath.RESERVED_SEGMENT + "/";
+    private static final String PARTIAL = OWN + "partial/";
+    private static final String JOURNAL = OWN + "journal-";
+    private static final String KEPT = OWN + "kept/";
     private static final long MAX_USUAL = 2_000_000;
     /**
      * A simulated node syncs its files one by one. Behind links, the disk is faster, so that it does not limit a tree.
@@ -301,7 +301,7 @@ final class SimulatedDisk implements Disk {
                 faults.felt(FaultKind.STORAGE_ERROR, node);
                 throw new StorageException("Injected: rename " + name);
             }
-            byte[] trashed = other.startsWith(OWN + "/trash/") ? disk.bytes(name) : null;
+            byte[] trashed = other.startsWith(OWN + "trash/") ? disk.bytes(name) : null;
             disk.rename(name, other);
             if (name.startsWith(PARTIAL) && other.startsWith(KEPT)) {
                 node.world().checks().copied(node, other.substring(KEPT.length()));
@@ -331,7 +331,7 @@ final class SimulatedDisk implements Disk {
     @Override
     public void makeDirectory(String name) throws StorageException {
         Life life = node.life();
-        if (life != null && name.startsWith(OWN + "/trash")) {
+        if (life != null && name.startsWith(OWN + "trash")) {
             var unused = node.world().promises().noticeEvictions(life); // they are not part of the syncs that follow
         }
         change("make directory", name, () -> {
@@ -343,7 +343,7 @@ final class SimulatedDisk implements Disk {
     @Override
     public void sync(String name) throws StorageException {
         Life life = node.life();
-        if (life != null && name.startsWith(OWN + "/trash/")) {
+        if (life != null && name.startsWith(OWN + "trash/")) {
             node.world().promises().trashChanged(life);
         }
         try {

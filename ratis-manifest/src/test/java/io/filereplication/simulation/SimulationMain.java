@@ -20,6 +20,7 @@ final class SimulationMain {
     /** The workloads besides the default one, by the property that selects them. */
     private static final Map<String, Variant> WORKLOADS = Map.of(
             "simulation.moves", Variant.MOVES,
+            "simulation.uploads", Variant.UPLOADS,
             "simulation.callers", Variant.CALLERS,
             "simulation.stalls", Variant.STALLS,
             "simulation.placements", Placements.VARIANT,

@@ -20,6 +20,8 @@ final class SimulationTest {
     /** Few, because large files are slow to simulate. */
     private static final long SEEDS_WITH_MOVES = 6;
 
+    private static final long SEEDS_WITH_UPLOADS = 6;
+
     private static final long FIRST_WITH_MOVES = Long.getLong("simulation.first", 50);
     private static final long LEAST_FAULTS = 100 * SEEDS;
     private static final int KERNELS = 2;
@@ -44,6 +46,14 @@ final class SimulationTest {
     @Tag("long")
     void movesAndCopiesLoseNoFileAndShareNoInode() {
         SeedRange.Result result = new SeedRange(FIRST_WITH_MOVES, SEEDS_WITH_MOVES, () -> Variant.MOVES).run(KERNELS);
+
+        assertThat(result.reports()).as(result.summary()).isEmpty();
+    }
+
+    @Test
+    @Tag("long")
+    void uploadsInPartsLoseNoFileAndLeaveNoJoin() {
+        SeedRange.Result result = new SeedRange(FIRST, SEEDS_WITH_UPLOADS, () -> Variant.UPLOADS).run(KERNELS);
 
         assertThat(result.reports()).as(result.summary()).isEmpty();
     }

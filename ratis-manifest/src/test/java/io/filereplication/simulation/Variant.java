@@ -43,6 +43,14 @@ interface Variant {
         }
     };
 
+    /** The real code, with many uploads whose parts the members join while they arrive. */
+    Variant UPLOADS = new Variant() {
+        @Override
+        public int action(int drawn) {
+            return drawn >= Disturbance.CHANGE + 5 && drawn < Disturbance.PUT + 4 ? Disturbance.UPLOAD : drawn;
+        }
+    };
+
     /** The real code under {@link Callers}, with other settings in each seed. */
     Variant CALLERS = new Variant() {
         @Override

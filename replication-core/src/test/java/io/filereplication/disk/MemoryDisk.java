@@ -527,7 +527,7 @@ public final class MemoryDisk implements Disk {
     public synchronized Map<FilePath, byte[]> published() {
         Map<FilePath, byte[]> all = new TreeMap<>();
         names.forEach((name, node) -> {
-            if (!node.isDirectory && !name.startsWith(Names.OWN)) {
+            if (!node.isDirectory && !name.startsWith(Names.OWN + "/")) {
                 all.put(FilePath.of(name), bytes(node));
             }
         });
@@ -537,7 +537,7 @@ public final class MemoryDisk implements Disk {
     /** Returns the paths of all files outside {@code .filereplication}. */
     public synchronized List<FilePath> publishedPaths() {
         return names.entrySet().stream()
-                .filter(file -> !file.getValue().isDirectory && !file.getKey().startsWith(Names.OWN))
+                .filter(file -> !file.getValue().isDirectory && !file.getKey().startsWith(Names.OWN + "/"))
                 .map(file -> FilePath.of(file.getKey()))
                 .toList();
     }
