@@ -24,6 +24,7 @@ public final class Benchmarks {
             "footprint",
             "groups",
             "s3",
+            "s3-links",
             "release",
             "snapshots",
             "large-manifest");
@@ -80,6 +81,7 @@ public final class Benchmarks {
             case "footprint" -> new FootprintBenchmark(workspace, report, quick).run();
             case "groups" -> new GroupsBenchmark(workspace, report, quick).run();
             case "s3" -> new S3Benchmark(workspace, report, S3BenchmarkSettings.fromProperties(quick)).run();
+            case "s3-links" -> new S3LinksBenchmark(workspace, report, quick).run();
             case "release" -> new ReleaseBenchmark(workspace, report, quick).run();
             case "snapshots" -> new SnapshotsBenchmark(workspace, report, quick).run();
             case "large-manifest" -> new LargeManifestBenchmark(workspace, report, quick).run();

@@ -108,6 +108,10 @@ final class ChildNode {
         return timed("stream " + path + " " + source + " " + partBytes + " " + mbit + " " + atOnce);
     }
 
+    void serveS3(String host, int port, Path keys) throws IOException {
+        done("s3 " + host + " " + port + " " + keys);
+    }
+
     private Submitted timed(String command) throws IOException {
         String[] nanos = process.send(command).split(" ", -1);
         return new Submitted(Long.parseLong(nanos[0]), Long.parseLong(nanos[1]));

@@ -9,15 +9,18 @@ import io.filereplication.FileVersion;
 import io.filereplication.FollowedViews;
 import io.filereplication.NodeId;
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.s3.S3Endpoint;
 import io.filereplication.serve.PeerServeStats;
 import java.io.IOException;
 import java.io.InputStream;
+import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -43,6 +46,7 @@ import org.jspecify.annotations.Nullable;
  *   submit PATH FILE N     puts one file with N copies: time of begin and end
  *   stream PATH FILE PART MBIT N  puts one file as a client at this rate would, in parts of PART bytes,
  *                                 N at once: time of begin and end
+ *   s3 HOST PORT KEYS      "ok" after an S3 endpoint without TLS listens. It ends with the process
  *   follow PREFIX DIRECTORY  "ok" after the first view of PREFIX exists. The views of an earlier call are closed
  *   viewed PATH FILE       puts one file: time of begin, of end, and at which a reader has
  *                          a followed view with the file
@@ -92,6 +96,13 @@ final class NodeCommands {
                         Long.parseLong(arguments.get(2)),
                         Integer.parseInt(arguments.get(3)),
                         Integer.parseInt(arguments.get(4)));
+            case "s3" -> {
+                var address = new InetSocketAddress(arguments.get(0), Integer.parseInt(arguments.get(1)));
+                var unused = S3Endpoint.newBuilder(node.files(), address, Path.of(arguments.get(2)))
+                        .setInsecure(true)
+                        .start();
+                yield "ok";
+            }
             case "follow" -> follow(arguments.get(0), Path.of(arguments.get(1)));
             case "viewed" -> viewed(arguments.get(0), Path.of(arguments.get(1)));
             case "register" -> register(arguments.get(0));
@@ -158,7 +169,9 @@ final class NodeCommands {
         List<Callable<FileEntry>> uploads = new ArrayList<>();
         for (long at = 0; at < size; at += partBytes) {
             long offset = at;
-            String name = partBytes < size ? FilePath.HIDDEN_PREFIX + path + "-" + at : path;
+            String name = partBytes < size
+                    ? String.format(Locale.ROOT, "%s%s/%05d", FilePath.HIDDEN_PREFIX, path, at / partBytes + 1)
+                    : path;
             uploads.add(() -> {
                 try (InputStream in = Files.newInputStream(source)) {
                     in.skipNBytes(offset);

@@ -54,7 +54,7 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
             return true;
         } catch (IOException e) {
             System.err.println(
-                    "Network namespaces need root: links and ingest-links are left out, and s3 and groups run on loopback. "
+                    "Network namespaces need root: links, ingest-links and s3-links are left out, and s3 and groups run on loopback. "
                             + e.getMessage());
             return false;
         }
