@@ -32,9 +32,9 @@ import org.slf4j.LoggerFactory;
  * concatenated, so this class joins them while they arrive. Such an early join is a <em>hint</em>.
  *
  * <pre>
- *   00001 is registered --> hint --> taken by a put or a pull whose list begins with the hint's parts
- *                             |
- *                             +----> discarded: a part is replaced or damaged, space is short, idle, closed
+ *   00001 and 00002 are registered --> hint --> taken by a put or a pull whose list begins with the hint's parts
+ *                                       |
+ *                                       +-----> discarded: a part is replaced or damaged, space is short, idle, closed
  * </pre>
  *
  * <p><b>A hint contains only parts that were checked while they were appended</b>, because any member can become the
@@ -95,11 +95,6 @@ final class Joins {
 
         Hint(String directory) {
             this.directory = directory;
-        }
-
-        /** A single part needs no join on the members, which have its content already. */
-        boolean isUseful() {
-            return !isDiscarded && parts.size() > 1;
         }
 
         boolean isBeginningOf(List<Part> list) {
@@ -166,7 +161,7 @@ final class Joins {
 
     private synchronized @Nullable Hint take(List<Part> list) {
         Hint longest = hints.stream()
-                .filter(hint -> hint.isUseful() && hint.isBeginningOf(list))
+                .filter(hint -> !hint.isDiscarded && hint.isBeginningOf(list))
                 .max(Comparator.comparingLong(hint -> hint.join.sizeBytes()))
                 .orElse(null);
         hints.remove(longest);
@@ -181,7 +176,7 @@ final class Joins {
      */
     synchronized @Nullable List<Part> guessParts(FileEntry entry) {
         List<Hint> candidates = hints.stream()
-                .filter(hint -> hint.isUseful() && hint.sizeBytes == entry.sizeBytes())
+                .filter(hint -> !hint.isDiscarded && hint.sizeBytes == entry.sizeBytes())
                 .filter(hint -> hint.join.count() < hint.parts.size()
                         || hint.join.digest().equals(entry.sha256()))
                 .toList();
@@ -255,17 +250,15 @@ final class Joins {
         }
     }
 
-    /** Only the first part begins a hint, so a discarded one is not joined again for each further part. */
     private synchronized void partRegistered(FileEntry part) {
         Hint hint = hintOf(part);
-        if (hint == null && numberOf(part) == 1 && hints.size() < MAX_HINTS && manifest.isSettled() && !isClosed) {
+        if (hint == null && beginsHint(part) && hints.size() < MAX_HINTS && manifest.isSettled() && !isClosed) {
             hint = new Hint(directoryOf(part));
             hints.add(hint);
             scheduleCheck();
         }
         while (hint != null) {
-            String name = String.format(Locale.ROOT, "/%05d", hint.parts.size() + 1);
-            FileEntry next = manifest.get(FilePath.of(hint.directory + name));
+            FileEntry next = registered(hint.directory, hint.parts.size() + 1);
             hint.activeNanos = scheduler.nanoTime();
             if (next == null) {
                 return;
@@ -274,6 +267,19 @@ final class Joins {
             hint.parts.add(next);
             hint.sizeBytes += next.sizeBytes();
         }
+    }
+
+    /**
+     * A single part needs no join, because the members have its content already. Later parts begin no hint, so a
+     * discarded one is not joined again for each of them.
+     */
+    private boolean beginsHint(FileEntry part) {
+        String directory = directoryOf(part);
+        return numberOf(part) <= 2 && registered(directory, 1) != null && registered(directory, 2) != null;
+    }
+
+    private @Nullable FileEntry registered(String directory, int number) {
+        return manifest.get(FilePath.of(String.format(Locale.ROOT, "%s/%05d", directory, number)));
     }
 
     private synchronized boolean markDue(FileEntry part) {
@@ -321,7 +327,7 @@ final class Joins {
     private synchronized @Nullable FileEntry nextPart(Hint hint) {
         hint.isDue = false;
         int index = hint.join.count();
-        return hint.isUseful() && hints.contains(hint) && index < hint.parts.size() ? hint.parts.get(index) : null;
+        return !hint.isDiscarded && hints.contains(hint) && index < hint.parts.size() ? hint.parts.get(index) : null;
     }
 
     /** Returns false if the next part is not here, or if the hint has ended. */

@@ -221,11 +221,21 @@ final class JoinsTest {
     @Test
     void aReplacedPartEndsTheHint() throws Exception {
         List<FileEntry> parts = new ArrayList<>(uploadAll());
-        parts.set(1, upload(2, ONE));
+        parts.set(2, upload(3, ONE));
         fixture.scheduler.advance(Joins.CHECK_INTERVAL);
 
         assertThat(joinSizes()).isEmpty();
-        assertThat(complete(parts)).isEqualTo(joined(ONE, ONE, THREE));
+        assertThat(complete(parts)).isEqualTo(joined(ONE, TWO, ONE));
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2})
+    void aReplacedPartAtTheBeginningGivesANewHint(int number) throws Exception {
+        List<FileEntry> parts = new ArrayList<>(List.of(upload(1, ONE), upload(2, ONE)));
+        parts.set(number - 1, upload(number, TWO));
+
+        assertThat(complete(parts)).isEqualTo(number == 1 ? joined(TWO, ONE) : joined(ONE, TWO));
+        assertThat(opened).isEmpty();
     }
 
     @Test
@@ -389,13 +399,14 @@ final class JoinsTest {
     @Test
     void anIdleHintEndsAndIsNotBegunAgain() throws Exception {
         upload(1, ONE);
-        fixture.scheduler.advance(Joins.IDLE_TIMEOUT.minus(Joins.CHECK_INTERVAL));
         upload(2, TWO);
+        fixture.scheduler.advance(Joins.IDLE_TIMEOUT.minus(Joins.CHECK_INTERVAL));
+        upload(3, THREE);
         fixture.scheduler.advance(Joins.IDLE_TIMEOUT.minus(Joins.CHECK_INTERVAL));
         assertThat(joinSizes()).hasSize(1);
 
         fixture.scheduler.advance(Joins.CHECK_INTERVAL);
-        upload(3, THREE);
+        upload(4, ONE);
         assertThat(joinSizes()).isEmpty();
     }
 
@@ -441,6 +452,16 @@ final class JoinsTest {
 
         releaseWorkers();
         assertThat(joinSizes()).hasSize(Joins.MAX_HINTS).containsOnly(2);
+    }
+
+    @Test
+    void uploadsOfOnePartDoNotCountAgainstTheLimit() throws Exception {
+        for (int upload = 0; upload < Joins.MAX_HINTS; upload++) {
+            delete(List.of(upload(part("u" + upload, 1), bytes("a"), Attributes.NONE)));
+        }
+        uploadAll();
+
+        assertThat(joinSizes()).containsExactly(ALL.length);
     }
 
     // Faults.
