@@ -57,6 +57,7 @@ final class Joins {
 
     static final Duration CHECK_INTERVAL = Duration.ofSeconds(5);
 
+    private static final long NEVER = Long.MAX_VALUE;
     private static final Pattern PART = Pattern.compile(".*/[0-9]{5}", Pattern.DOTALL);
     private static final Logger LOG = LoggerFactory.getLogger(Joins.class);
 
@@ -90,11 +91,17 @@ final class Joins {
         boolean isDue;
 
         boolean hasWorker;
-        boolean isOrphan;
+        /** The log index of the entry that has deleted the first of the parts, or {@link #NEVER}. */
+        long deletedIndex = NEVER;
+
         volatile boolean isDiscarded;
 
         Hint(String directory) {
             this.directory = directory;
+        }
+
+        boolean isOrphan() {
+            return deletedIndex != NEVER;
         }
 
         boolean isBeginningOf(List<Part> list) {
@@ -104,7 +111,7 @@ final class Joins {
         }
 
         boolean isIdle() {
-            Duration timeout = isOrphan ? ORPHAN_TIMEOUT : IDLE_TIMEOUT;
+            Duration timeout = isOrphan() ? ORPHAN_TIMEOUT : IDLE_TIMEOUT;
             return !isDue && !hasWorker && scheduler.nanoTime() - activeNanos >= timeout.toNanos();
         }
     }
@@ -170,20 +177,26 @@ final class Joins {
 
     /**
      * Finds the parts of an entry by its size, because a commit can overtake the {@link Recipe}. An unfinished hint may
-     * belong to another upload, so it is chosen only if its upload has ended.
+     * belong to another upload, so it is chosen only if its parts were the first to be deleted after that commit.
      *
      * @return an empty list if no hint fits, or null if it is too early to tell
      */
     synchronized @Nullable List<Part> guessParts(FileEntry entry) {
+        FileEntry registered = manifest.get(entry.path());
+        long commitIndex = registered != null && registered.hasContentOf(entry)
+                ? registered.contentLsn().index()
+                : NEVER;
         List<Hint> candidates = hints.stream()
                 .filter(hint -> !hint.isDiscarded && hint.sizeBytes == entry.sizeBytes())
-                .filter(hint -> hint.join.count() < hint.parts.size()
+                .filter(hint -> (hint.join.count() < hint.parts.size() && hint.deletedIndex >= commitIndex)
                         || hint.join.digest().equals(entry.sha256()))
                 .toList();
         return candidates.stream()
                 .filter(hint -> hint.join.digest().equals(entry.sha256()))
                 .findFirst()
-                .or(() -> candidates.stream().filter(hint -> hint.isOrphan).findFirst())
+                .or(() -> candidates.stream()
+                        .filter(Hint::isOrphan)
+                        .min(Comparator.comparingLong(hint -> hint.deletedIndex)))
                 .map(hint -> hint.parts.stream().map(Part::of).toList())
                 .orElse(candidates.isEmpty() ? List.of() : null);
     }
@@ -233,7 +246,7 @@ final class Joins {
     private @Nullable Hint hintOf(FileEntry part) {
         String directory = directoryOf(part);
         return hints.stream()
-                .filter(hint -> !hint.isDiscarded && !hint.isOrphan && hint.directory.equals(directory))
+                .filter(hint -> !hint.isDiscarded && !hint.isOrphan() && hint.directory.equals(directory))
                 .findFirst()
                 .orElse(null);
     }
@@ -243,7 +256,7 @@ final class Joins {
         if (hint != null && numberOf(part) <= hint.parts.size()) {
             FileEntry present = manifest.get(part.path());
             hint.activeNanos = scheduler.nanoTime();
-            hint.isOrphan = present == null;
+            hint.deletedIndex = present == null ? manifest.appliedIndex() + 1 : NEVER;
             if (present != null && !present.hasContentOf(part)) {
                 hint.isDiscarded = true;
             }

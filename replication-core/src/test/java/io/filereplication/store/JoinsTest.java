@@ -129,6 +129,14 @@ final class JoinsTest {
         return List.of(upload(1, ONE), upload(2, TWO), upload(3, THREE));
     }
 
+    private List<FileEntry> uploadWithoutCrc(String upload, byte[]... contents) throws StorageException {
+        List<FileEntry> parts = new ArrayList<>();
+        for (byte[] content : contents) {
+            parts.add(upload(part(upload, parts.size() + 1), content, Attributes.NONE));
+        }
+        return parts;
+    }
+
     private void delete(List<FileEntry> files) throws Exception {
         files.forEach(file -> fixture.manifest.delete(file.path(), ++index));
         store.deregistered(files, List.of());
@@ -324,6 +332,23 @@ final class JoinsTest {
     }
 
     @Test
+    void aSlowMemberTellsUploadsOfOneSizeApartByTheOrderOfTheLog() throws Exception {
+        holdBackWorkers();
+        List<FileEntry> aborted = uploadWithoutCrc("aborted", TWO, ONE, THREE);
+        List<FileEntry> ofLater = uploadWithoutCrc("later", THREE, TWO, ONE);
+        List<FileEntry> parts = uploadAll();
+        delete(aborted);
+        index++; // unlike the real manifest, this one shows a deletion as applied before the store learns of it
+        FileEntry object = register("object", ALL, Attributes.NONE);
+        delete(parts);
+        FileEntry later = register("later", joined(THREE, TWO, ONE), Attributes.NONE);
+        delete(ofLater);
+
+        assertThat(pull(object)).isEqualTo(ALL);
+        assertThat(pull(later)).isEqualTo(joined(THREE, TWO, ONE));
+    }
+
+    @Test
     void aCommitMayOvertakeTheRecipeAndTheLastPart() throws Exception {
         upload(1, ONE);
         upload(2, TWO);
@@ -342,9 +367,10 @@ final class JoinsTest {
         byte[] all = joined(ALL, ONE);
         List<FileEntry> parts = new ArrayList<>(uploadAll());
         parts.add(register(part("u", 4), ONE, Attributes.NONE));
+        FileEntry object = register("object", all, Attributes.NONE);
         delete(parts);
 
-        try (PartialFile file = store.receive(entry("object", all, 900))) {
+        try (PartialFile file = store.receive(object)) {
             ByteBuffer chunk = ByteBuffer.allocate(PrefixDigests.CHUNK_BYTES);
             file.read(chunk, 0);
             assertThat(file.length()).isEqualTo(ALL.length);
