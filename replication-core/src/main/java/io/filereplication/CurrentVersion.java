@@ -20,23 +20,35 @@ public final class CurrentVersion {
     /** {@code awaitLocal} does not end if the file is deleted, so the manifest is read again after this time. */
     private static final long POLL_NANOS = Duration.ofMillis(100).toNanos();
 
-    private final long startNanos = System.nanoTime();
     private final FileReplication files;
     private final FilePath path;
     private final Duration timeout;
-    private final Filter filter;
+    private final Host host;
+    private final long startNanos;
 
-    /** Tells if this node never fetches a file. */
+    /** The node's filter and its time, which a simulation replaces. */
     @FunctionalInterface
-    public interface Filter {
+    public interface Host {
+        /** Returns true if this node never fetches the file. */
         boolean excludes(FileEntry entry) throws InterruptedException;
+
+        default long nanoTime() {
+            return System.nanoTime();
+        }
+
+        /** Waits for {@code future}. A timeout leaves it unfinished. */
+        default <T> T get(CompletableFuture<T> future, long nanos)
+                throws ExecutionException, InterruptedException, TimeoutException {
+            return future.get(nanos, NANOSECONDS);
+        }
     }
 
-    public CurrentVersion(FileReplication files, FilePath path, Duration timeout, Filter filter) {
+    public CurrentVersion(FileReplication files, FilePath path, Duration timeout, Host host) {
         this.files = files;
         this.path = Objects.requireNonNull(path, "path");
         this.timeout = Objects.requireNonNull(timeout, "timeout");
-        this.filter = filter;
+        this.host = host;
+        this.startNanos = host.nanoTime();
     }
 
     /** Opens the file when {@code current} has completed, which means that the manifest has all earlier commits. */
@@ -107,7 +119,7 @@ public final class CurrentVersion {
     }
 
     private void requireWanted(FileEntry entry) throws FileNotLocalException, InterruptedException {
-        if (filter.excludes(entry)) {
+        if (host.excludes(entry)) {
             throw new FileNotLocalException(entry.version(), "this node's filter excludes it, so use another member");
         }
     }
@@ -123,7 +135,7 @@ public final class CurrentVersion {
     private <T> T await(CompletableFuture<T> future, long nanos)
             throws StorageException, InterruptedException, TimeoutException {
         try {
-            return future.get(nanos, NANOSECONDS);
+            return host.get(future, nanos);
         } catch (ExecutionException | CancellationException e) {
             Throwable cause = Objects.requireNonNullElse(e.getCause(), e);
             if (cause instanceof TimeoutException late) {
@@ -134,7 +146,7 @@ public final class CurrentVersion {
     }
 
     private long nanosLeft() {
-        long elapsedNanos = System.nanoTime() - startNanos;
+        long elapsedNanos = host.nanoTime() - startNanos;
         return Math.max(elapsedNanos, NANOSECONDS.convert(timeout)) - elapsedNanos;
     }
 }

@@ -27,6 +27,7 @@ import io.filereplication.store.LocalFiles.Unregistrable;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.store.PullStore;
 import io.filereplication.store.PutStore;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import io.filereplication.view.IncrementalViews;
@@ -168,7 +169,25 @@ public final class LocalFileReplication extends Writes {
     @Override
     public OpenFile openCurrent(FilePath path, Duration timeout)
             throws IOException, StorageException, InterruptedException {
-        return new CurrentVersion(this, path, timeout, entry -> !node.puller().wants(entry)).openAfter(currentIndex());
+        return new CurrentVersion(this, path, timeout, new Reading(node)).openAfter(currentIndex());
+    }
+
+    private record Reading(LocalNode node) implements CurrentVersion.Host {
+        @Override
+        public boolean excludes(FileEntry entry) {
+            return !node.puller().wants(entry);
+        }
+
+        @Override
+        public long nanoTime() {
+            return node.scheduler().nanoTime();
+        }
+
+        @Override
+        public <T> T get(CompletableFuture<T> future, long nanos) throws ExecutionException, InterruptedException {
+            Scheduler scheduler = node.scheduler();
+            return scheduler.get(scheduler.orTimeout(Callbacks.forPlugin(future).copy(), Duration.ofNanos(nanos)));
+        }
     }
 
     @Override

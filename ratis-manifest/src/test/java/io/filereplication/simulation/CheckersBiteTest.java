@@ -55,7 +55,8 @@ final class CheckersBiteTest {
             new Bug(
                     "(trash) an emptying reports success and deletes nothing",
                     BrokenPromises::onlyReportsEmptying,
-                    "after it was emptied", 2),
+                    "after it was emptied",
+                    2),
             new Bug(
                     "(hash) a holder promises the bytes of an earlier put",
                     BrokenPromises::promisesEarlierBytes,

@@ -241,7 +241,9 @@ final class Life {
                 new GroupFiles.Settings(
                         config,
                         isSmall ? SHORT_TIMEOUTS : FetchConfig.defaults(),
-                        resolver -> world.variant().relays(node) ? resolver : resolver::candidates,
+                        resolver -> world.variant().relays(node)
+                                ? resolver
+                                : (origin, path) -> resolver.candidates(origin, path),
                         application,
                         world.copies(),
                         ""),

@@ -59,7 +59,13 @@ final class Reads {
         FileEntry entry = files.get(path);
         require(wasManifest(entries -> Objects.equals(entries.get(path), entry)), "get", entry);
         switch (faults.below(entry == null ? 8 : 12)) {
-            case 0 -> awaitCurrent();
+            case 0 -> {
+                if (stepBefore % 2 == 0) {
+                    awaitCurrent();
+                } else {
+                    openCurrent(path);
+                }
+            }
             case 1 -> view(prefix);
             case 2 -> viewWithoutIndex(prefix);
             case 3 -> list(prefix, faults.below(2) == 0 ? null : path);
@@ -107,6 +113,23 @@ final class Reads {
         if (life.manifest().appliedIndex() < committed) {
             world.checks().violated(node, "awaitCurrent completed before entry " + committed + " was applied");
         }
+    }
+
+    private void openCurrent(FilePath path) throws IOException, StorageException, InterruptedException {
+        long committed = log.lastIndex();
+        try {
+            OpenFile file = files.openCurrent(path, TIMEOUT);
+            require(wasEntrySince(committed, path, file.entry()), "openCurrent", file.entry());
+            requireContent(path, contentOf(file.entry()), file);
+        } catch (FileNotRegisteredException e) {
+            require(wasEntrySince(committed, path, null), "openCurrent", e);
+        }
+    }
+
+    private boolean wasEntrySince(long index, FilePath path, @Nullable FileEntry entry) {
+        return IntStream.rangeClosed(log.positionOf(index), log.positionOf(log.lastIndex()))
+                .anyMatch(position ->
+                        Objects.equals(log.changeAt(position).entries().get(path), entry));
     }
 
     private Path newDirectory() {

@@ -148,6 +148,30 @@ public final class StoreSyncs {
         }
     }
 
+    /** The sync reports a failed write, which the fetch of the rest would not notice. */
+    public static void joinedPartsAreSyncedBeforeAFetchContinuesThem(Trace trace) throws Exception {
+        StoreFixture fixture = new StoreFixture();
+        byte[] part = new byte[PrefixDigests.CHUNK_BYTES];
+        try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
+            List<FileEntry> parts = List.of(
+                    fixture.pull(store, FilePath.HIDDEN_PREFIX + "u/00001", part, 1),
+                    StoreFixture.entry(FilePath.HIDDEN_PREFIX + "u/00002", new byte[1], 2));
+            FileEntry object = StoreFixture.entry("object", new byte[part.length + 1], 3);
+            fixture.manifest.register(parts.get(1));
+            store.deregistered(List.of(), parts);
+            fixture.manifest.register(object);
+            parts.forEach(each -> fixture.manifest.delete(each.path(), 4));
+            store.deregistered(parts, List.of());
+
+            trace.of(() -> store.receive(object).close())
+                    .containing("sync|rename")
+                    .is("""
+                    fsync .filereplication/partial/copy-*
+                    rename .filereplication/partial/copy-* .filereplication/partial/*
+                    """);
+        }
+    }
+
     public static void aPlacedFileThatCannotBeLinkedIsCopiedDurably(Trace trace) throws Exception {
         LocalDisk disk = LocalDisk.open(trace.directory());
         try (Store store = new StoreFixture().start(withoutLinks(disk))) {
