@@ -34,6 +34,7 @@ class FullDiskLogTest {
         RaftGroup group = cluster.group(n1, n2, small);
         String disk = Files.createDirectory(small.files()).toString();
         assumeThat(FullDiskStartTest.run("mount", "-t", "tmpfs", "-o", "size=4m,mode=700", "tmpfs", disk))
+                .as("only root can mount a tmpfs")
                 .isTrue();
         try (CapturedLog log = new CapturedLog()) {
             FileReplicationNode writer = cluster.start(n1.nodeBuilder(group));

@@ -94,6 +94,7 @@ class FullDiskStartTest {
     void aServerOnARealFullDiskStartsWithItsFilesOnceThereIsSpace() throws Exception {
         Path disk = Files.createDirectory(directory.resolve("disk"));
         assumeThat(run("mount", "-t", "tmpfs", "-o", "size=40m,mode=700", "tmpfs", disk.toString()))
+                .as("only root can mount a tmpfs")
                 .isTrue();
         try {
             EmbeddedMember small = EmbeddedMember.of("n1", disk);
