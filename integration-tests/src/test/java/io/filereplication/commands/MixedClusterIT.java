@@ -6,9 +6,12 @@ import static org.assertj.core.api.Assumptions.assumeThat;
 import io.filereplication.cluster.Commands;
 import io.filereplication.cluster.Commands.Result;
 import io.filereplication.cluster.Jvm;
+import io.filereplication.cluster.S3Connection;
+import io.filereplication.testing.FreePorts;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -50,6 +53,9 @@ class MixedClusterIT {
     private final Path released =
             Path.of(System.getProperty("released.jar", "")).toAbsolutePath();
     private Path present = released;
+
+    /** Only these nodes serve S3. */
+    private final Map<String, Integer> s3Ports = new HashMap<>();
 
     private Commands commands;
     private int entriesBehindSnapshot;
@@ -156,27 +162,68 @@ class MixedClusterIT {
                 }
             }
 
-            assertThat(load.deleted).isNotEmpty();
-            for (String node : NODES) {
-                running.awaitWell(node);
-                running.on(node, "catch-up").succeeds();
-                Set<String> listed = running.on(node, "ls", "--json").succeeds().json().stream()
-                        .map(file -> file.get("path").getStringValue())
-                        .collect(Collectors.toSet());
-                assertThat(listed)
-                        .as(node)
-                        .containsAll(load.sources.keySet())
-                        .doesNotContainAnyElementsOf(load.deleted);
-                for (Map.Entry<String, Path> file : load.sources.entrySet()) {
-                    assertThat(Files.mismatch(running.published(node, file.getKey()), file.getValue()))
-                            .as("the first wrong byte of %s on %s", file.getKey(), node)
-                            .isEqualTo(-1);
-                }
-                load.deleted.forEach(
-                        path -> assertThat(running.published(node, path)).doesNotExist());
-                running.on(node, "verify").succeeds();
-            }
+            assertEachNodeHasTheWritesOf(load);
         }
+    }
+
+    /**
+     * One upload lasts from the first upgrade until the last node is back. Each restart also interrupts an upload of
+     * its own, whose parts this build has begun to join, and the restarted node completes it.
+     */
+    @Test
+    void multipartUploadsContinueWhileAGroupIsUpgradedAndGoesBack() throws Exception {
+        entriesBehindSnapshot = 200_000;
+        try (Commands running = commands) {
+            assumeThat(released.getFileName().toString())
+                    .as("S3 came with 0.3.0")
+                    .doesNotContain("41f6ac2", "4bd12410");
+            for (String node : NODES) {
+                s3Ports.put(node, FreePorts.next());
+                S3Connection.writeKeys(
+                        Files.createDirectories(running.directory(node)).resolve("s3-keys"));
+                start(node, released);
+            }
+            NODES.forEach(running::awaitWell);
+            MultipartUpload.createBucket(s3Ports.get("n1"));
+            MultipartUpload lasting = new MultipartUpload(s3Ports.get("n1"), home.resolve("lasting"));
+            List<MultipartUpload> uploads = new ArrayList<>(List.of(lasting));
+            Load load = new Load();
+            try (load) {
+                for (Path next : List.of(present, released)) {
+                    for (String node : NODES) {
+                        uploads.add(uploadAcrossARestart(node, next));
+                        lasting.addPart(s3Ports.get(node));
+                        load.awaitWritesOn(List.of(node));
+                    }
+                }
+                lasting.complete(s3Ports.get("n2"));
+            }
+
+            uploads.forEach(upload -> load.sources.put(upload.path(), upload.source()));
+            assertEachNodeHasTheWritesOf(load);
+        }
+    }
+
+    /** Kills n2, so that the next build also finds an unfinished join on the disk. */
+    private MultipartUpload uploadAcrossARestart(String node, Path next) throws Exception {
+        int port = s3Ports.get(node);
+        int otherPort = s3Ports.get(node.equals("n1") ? "n3" : "n1");
+        MultipartUpload upload =
+                new MultipartUpload(port, home.resolve(node + (next.equals(released) ? "-down" : "-up")));
+        upload.addPart(port);
+        upload.addPart(otherPort);
+        commands.on(node, "catch-up").succeeds();
+        if (node.equals("n2")) {
+            commands.kill(node);
+        } else {
+            commands.stop(node);
+        }
+        upload.addPart(otherPort);
+        start(node, next);
+        commands.awaitWell(node);
+        upload.addPart(port);
+        upload.complete(port);
+        return upload;
     }
 
     /**
@@ -235,6 +282,26 @@ class MixedClusterIT {
         }
     }
 
+    private void assertEachNodeHasTheWritesOf(Load load) throws Exception {
+        assertThat(load.deleted).isNotEmpty();
+        for (String node : NODES) {
+            commands.awaitWell(node);
+            commands.on(node, "catch-up").succeeds();
+            Set<String> listed = commands.on(node, "ls", "--json").succeeds().json().stream()
+                    .map(file -> file.get("path").getStringValue())
+                    .collect(Collectors.toSet());
+            assertThat(listed).as(node).containsAll(load.sources.keySet()).doesNotContainAnyElementsOf(load.deleted);
+            for (Map.Entry<String, Path> file : load.sources.entrySet()) {
+                assertThat(Files.mismatch(commands.published(node, file.getKey()), file.getValue()))
+                        .as("the first wrong byte of %s on %s", file.getKey(), node)
+                        .isEqualTo(-1);
+            }
+            load.deleted.forEach(
+                    path -> assertThat(commands.published(node, path)).doesNotExist());
+            commands.on(node, "verify").succeeds();
+        }
+    }
+
     /** The trash came with 0.4.0. */
     private boolean hasTrash() {
         return !released.getFileName().toString().matches(".*(41f6ac2|4bd12410|713c3cfa).*");
@@ -242,14 +309,17 @@ class MixedClusterIT {
 
     private void start(String id, Path jar) throws Exception {
         commands.use(jar);
-        List<String> peers = new ArrayList<>();
-        NODES.forEach(node -> peers.addAll(List.of("--peer", commands.peer(node))));
-        commands.start(id, arguments(peers.toArray(String[]::new)));
+        List<String> options = new ArrayList<>();
+        NODES.forEach(node -> options.addAll(List.of("--peer", commands.peer(node))));
+        if (s3Ports.containsKey(id)) {
+            options.addAll(List.of("--s3", "127.0.0.1:" + s3Ports.get(id)));
+        }
+        commands.start(id, arguments(options.toArray(String[]::new)));
     }
 
     /** Takes snapshots often, and usually keeps no log entry before them. */
-    private String[] arguments(String... peers) {
-        List<String> all = new ArrayList<>(List.of(peers));
+    private String[] arguments(String... options) {
+        List<String> all = new ArrayList<>(List.of(options));
         for (String setting : List.of(
                 "snapshot.auto.trigger.threshold=10",
                 "log.purge.preservation.log.num=" + entriesBehindSnapshot,
