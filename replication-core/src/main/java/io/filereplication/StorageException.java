@@ -28,7 +28,7 @@ public final class StorageException extends Exception {
         BUSY,
         /** The calling thread was interrupted. The file itself may be fine. */
         INTERRUPTED,
-        /** The file system does not support a hard link to this file. */
+        /** The file system does not support a hard link to this file, or the link is not on the same mount. */
         NO_LINKS,
         /**
          * Another program changed the file while it was read. Nothing was registered. Retry when the other program has

@@ -49,6 +49,7 @@ class BucketBackupIT {
                     .add(blocks.get(1))
                     .add("two changes", """
                             for name in replaced added; do echo two | fr put - $name --dir n1; done
+                            export RESTIC_HOST=a-new-container
                             # A backup is named after its second.
                             while [ -e backups/$(date -u +%Y-%m-%dT%H-%M-%SZ) ]; do sleep 0.1; done
                             """)
