@@ -49,3 +49,6 @@ if __name__ == "__main__":
     table.create_checkpoint()
     assert len(table.vacuum(retention_hours=0, enforce_retention_duration=False, dry_run=False)) == len(expected)
     assert ids(0) == expected
+
+    # After to_pyarrow_table, deltalake 1.5 with pyarrow 24 aborts when Python shuts down, even for a local table.
+    os._exit(0)
