@@ -8,6 +8,7 @@ import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.FileVersion;
 import io.filereplication.FollowedViews;
 import io.filereplication.NodeId;
+import io.filereplication.disk.Names;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.s3.S3Endpoint;
 import io.filereplication.serve.PeerServeStats;
@@ -170,7 +171,7 @@ final class NodeCommands {
         for (long at = 0; at < size; at += partBytes) {
             long offset = at;
             String name = partBytes < size
-                    ? String.format(Locale.ROOT, "%s%s/%05d", FilePath.HIDDEN_PREFIX, path, at / partBytes + 1)
+                    ? String.format(Locale.ROOT, "%s%s/%05d", Names.S3_PARTS, path, at / partBytes + 1)
                     : path;
             uploads.add(() -> {
                 try (InputStream in = Files.newInputStream(source)) {

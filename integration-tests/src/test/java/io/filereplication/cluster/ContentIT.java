@@ -7,6 +7,7 @@ import io.filereplication.Attributes;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.disk.Names;
 import io.filereplication.pull.PullNumber;
 import java.io.ByteArrayInputStream;
 import java.io.File;
@@ -102,7 +103,7 @@ class ContentIT {
             int turn = 0;
             for (int number : List.of(3, 1, 1, 2)) {
                 var bytes = new ByteArrayInputStream(LARGE, (number - 1) * partBytes, partBytes);
-                FilePath path = FilePath.of(FilePath.HIDDEN_PREFIX + "upload/0000" + number);
+                FilePath path = FilePath.of(Names.S3_PARTS + "upload/0000" + number);
                 parts.put(
                         number,
                         cluster.node(1 + turn++ % 3).files().put(path, Channels.newChannel(bytes), Attributes.NONE));

@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class S3Files {
     /** Begins the paths of the parts of unfinished uploads. */
-    public static final String PARTS = FilePath.HIDDEN_PREFIX + "s3/parts/";
+    public static final String PARTS = Names.S3_PARTS;
 
     private static final String MARKERS = Names.S3_MARKERS;
     private static final FilePath SERVED = FilePath.of(FilePath.HIDDEN_PREFIX + "s3/served");

@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
+import io.filereplication.disk.Names;
 import io.filereplication.manifest.Manifest;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -402,7 +403,7 @@ final class Disturbance {
      * There are few directories, so that uploads also replace and delete each other's parts.
      */
     private void uploadInParts() {
-        String directory = FilePath.HIDDEN_PREFIX + "upload-" + faults.below(8);
+        String directory = Names.S3_PARTS + "upload-" + faults.below(8);
         List<FilePath> paths = IntStream.rangeClosed(1, 2 + faults.below(3))
                 .mapToObj(number -> FilePath.of(directory + "/0000" + number))
                 .toList();

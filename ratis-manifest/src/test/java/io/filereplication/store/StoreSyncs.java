@@ -8,6 +8,7 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.LocalDisk;
+import io.filereplication.disk.Names;
 import io.filereplication.disk.Writeback;
 import io.filereplication.durability.Trace;
 import io.filereplication.log.NodeLog;
@@ -154,8 +155,8 @@ public final class StoreSyncs {
         byte[] part = new byte[PrefixDigests.CHUNK_BYTES];
         try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
             List<FileEntry> parts = List.of(
-                    fixture.pull(store, FilePath.HIDDEN_PREFIX + "u/00001", part, 1),
-                    StoreFixture.entry(FilePath.HIDDEN_PREFIX + "u/00002", new byte[1], 2));
+                    fixture.pull(store, Names.S3_PARTS + "u/00001", part, 1),
+                    StoreFixture.entry(Names.S3_PARTS + "u/00002", new byte[1], 2));
             FileEntry object = StoreFixture.entry("object", new byte[part.length + 1], 3);
             fixture.manifest.register(parts.get(1));
             store.deregistered(List.of(), parts);

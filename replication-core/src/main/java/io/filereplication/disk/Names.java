@@ -23,6 +23,8 @@ public final class Names {
     static final Set<String> PERMANENT = Set.of(PARTIAL, KEPT, TRASH, DIGESTS, SNAPSHOT_FILES, SNAPSHOT_LISTS);
     /** Prefix of the registered files that stand for the buckets and folders of S3. */
     public static final String S3_MARKERS = ".s3-markers/";
+    /** Prefix of the parts of S3's multipart uploads. */
+    public static final String S3_PARTS = FilePath.HIDDEN_PREFIX + "s3/parts/";
     /**
      * Prefix of a kept file that another program wrote. Such a file was in the way of a registered one, and is never
      * deleted.

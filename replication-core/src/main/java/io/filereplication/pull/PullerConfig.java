@@ -170,7 +170,7 @@ public record PullerConfig(
                 + PullQueue.SMALL_HOLD_WORKERS
                 + Pulls.MAX_AT_ONCE
                 + Prefetches.MAX_UPLOADS
-                + Store.JOIN_THREADS
+                + Store.CONCATENATION_THREADS
                 + BACKGROUND_THREADS;
     }
 

@@ -46,7 +46,7 @@ import org.slf4j.LoggerFactory;
  *
  * <ul>
  *   <li>this node does not need the file to publish an entry that is still missing here
- *   <li>no code in this process uses the file, and no {@link Join} is about to
+ *   <li>no code in this process uses the file, and no {@link Concatenation} is about to
  *   <li>the round in which the file was promised is over
  *   <li>if the file was published through a link, that link is durable
  * </ul>
@@ -90,7 +90,7 @@ final class Collector {
     final Losses losses;
     final Trash trash;
     private final DigestStore digests;
-    private final Joins joins;
+    private final Concatenations concatenations;
     private final StoreHost host;
     private final NodeLog log;
 
@@ -124,7 +124,7 @@ final class Collector {
             KeptFiles kept,
             PartialNames partials,
             DigestStore digests,
-            Joins joins,
+            Concatenations concatenations,
             StoreHost host,
             NodeLog log,
             TrashLimits limits) {
@@ -133,7 +133,7 @@ final class Collector {
         this.kept = kept;
         this.partials = partials;
         this.digests = digests;
-        this.joins = joins;
+        this.concatenations = concatenations;
         this.host = host;
         this.log = log;
         this.trash = new Trash(
@@ -309,7 +309,7 @@ final class Collector {
             }
             long round = host.round().getAsLong();
             List<Kept> unneeded = new ArrayList<>(unneeded());
-            if (unneeded.removeIf(file -> file.path() != null && joins.needs(file.sha256()))) {
+            if (unneeded.removeIf(file -> file.path() != null && concatenations.needs(file.sha256()))) {
                 schedule(ROUND_END_DELAY, Kept.NEVER);
             }
             trash.expire();
@@ -415,7 +415,7 @@ final class Collector {
      */
     private void freeSpaceForTrashList(List<Kept> lost, long round) throws StorageException {
         abandonOnce();
-        boolean hasGarbage = joins.discardHints();
+        boolean hasGarbage = concatenations.discardEarly();
         for (Kept file : unneeded()) {
             if (!isForTrash(file) && disk.isLastName(file.place())) {
                 hasGarbage |= remove(file, round, null) || file.isPromisedIn(round);

@@ -20,7 +20,7 @@ import java.util.concurrent.locks.Lock;
  * when the disk is too full for the trash's list of files.
  *
  * <ol>
- *   <li>The hints of {@link Joins} are deleted first.
+ *   <li>The early {@link Concatenations} are deleted first.
  *   <li>Unneeded kept files (garbage) are next. If they were promised, this class first ends the round.
  *   <li>The trash is evicted last, the oldest file first, and only if no garbage is left.
  * </ol>
@@ -50,7 +50,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
     private final Disk disk;
     private final SpaceReservations reservations;
     private final PartialNames partials;
-    private final Joins joins;
+    private final Concatenations concatenations;
     private final Collector collector;
     private final Trash trash;
     private final StoreHost host;
@@ -65,13 +65,13 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
             Disk disk,
             SpaceReservations reservations,
             PartialNames partials,
-            Joins joins,
+            Concatenations concatenations,
             Collector collector,
             StoreHost host) {
         this.disk = disk;
         this.reservations = reservations;
         this.partials = partials;
-        this.joins = joins;
+        this.concatenations = concatenations;
         this.collector = collector;
         this.trash = collector.trash;
         this.host = host;
@@ -123,7 +123,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
     /** Reserves space for a file of this size, or throws {@link StorageException.Kind#NO_ROOM}. */
     Reservation reserve(long bytes) throws StorageException {
         try {
-            return withoutHints(() -> reservations.reserve(bytes, this));
+            return withoutEarlyConcatenations(() -> reservations.reserve(bytes, this));
         } catch (StorageException e) {
             rethrowUnlessReclaimable(e, bytes);
             long waiting = collect().stream()
@@ -143,7 +143,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         for (int retry = 0; ; retry++) {
             long evicted = evictions.get();
             try {
-                return withoutHints(attempt);
+                return withoutEarlyConcatenations(attempt);
             } catch (StorageException e) {
                 rethrowUnlessReclaimable(e, bytes);
                 if (retry == 0) {
@@ -155,12 +155,12 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         }
     }
 
-    /** Runs {@code attempt}, and repeats it if it lacks space that hints have occupied. */
-    private <T> T withoutHints(Attempt<T> attempt) throws StorageException {
+    /** Runs {@code attempt}, and repeats it if it lacks space that early concatenations have occupied. */
+    private <T> T withoutEarlyConcatenations(Attempt<T> attempt) throws StorageException {
         try {
             return attempt.run();
         } catch (StorageException e) {
-            if (e.kind() != StorageException.Kind.NO_ROOM || !joins.discardHints()) {
+            if (e.kind() != StorageException.Kind.NO_ROOM || !concatenations.discardEarly()) {
                 throw e;
             }
             return attempt.run();
@@ -172,7 +172,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
      * has run out of inodes.
      */
     void afterFailedSwitch() throws StorageException {
-        joins.discardHints();
+        concatenations.discardEarly();
         String probe = partials.beginCopy();
         try {
             withSpace(0, () -> disk.write(Names.inPartial(probe))).close();

@@ -30,7 +30,7 @@ public interface PutStore extends StoreQueries, FileSource {
 
     /**
      * Writes the bytes of {@code parts}, one after another, as the content of {@code path}, and verifies each part. The
-     * first parts may have been joined and verified already, and are then not opened.
+     * first parts may have been concatenated and verified already, and are then not opened.
      *
      * @throws StorageException like {@link #beginPut}, or the result of {@link Sources#damaged}
      */

@@ -91,17 +91,18 @@ final class Puts {
             throws IOException, StorageException, InterruptedException {
         beginPut(maxPuts);
         long sizeBytes = list.stream().mapToLong(FileEntry::sizeBytes).sum();
-        try (Join join = parts.joins().begin(list.stream().map(Recipe.Part::of).toList(), null);
-                SpaceReservations.Reservation space = parts.space().reserve(sizeBytes - join.sizeBytes())) {
-            for (FileEntry part : list.subList(join.count(), list.size())) {
+        try (Concatenation concatenation = parts.concatenations()
+                        .begin(list.stream().map(Recipe.Part::of).toList(), null);
+                SpaceReservations.Reservation space = parts.space().reserve(sizeBytes - concatenation.sizeBytes())) {
+            for (FileEntry part : list.subList(concatenation.count(), list.size())) {
                 try (OpenFile in = sources.open(part)) {
-                    if (!join.appendChecked(part, in::read, space)) {
+                    if (!concatenation.appendChecked(part, in::read, space)) {
                         throw sources.damaged(part);
                     }
                 }
             }
-            Written written = new Written(path, join.name, join.digests(), join.open(space));
-            join.detach();
+            Written written = new Written(path, concatenation.name, concatenation.digests(), concatenation.open(space));
+            concatenation.detach();
             unsynced.put(Names.of(path, written.sha256()), written);
             return written;
         } catch (Throwable e) {

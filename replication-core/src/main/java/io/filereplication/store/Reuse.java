@@ -470,31 +470,32 @@ final class Reuse {
     }
 
     /**
-     * Joins the parts, and keeps the result if it has the entry's content. If a part does not arrive, those before it
-     * become the entry's partial file, which a fetch verifies and continues.
+     * Concatenates the parts, and keeps the result if it has the entry's content. If a part does not arrive, those
+     * before it become the entry's partial file, which a fetch verifies and continues.
      */
     private boolean build(FileEntry entry, List<Part> list, Predicate<Sha256> mayBeArriving) throws StorageException {
         if (list.isEmpty()) {
             return false;
         }
         String name = Names.of(entry);
-        try (Join join = parts.joins().begin(list, entry);
-                SpaceReservations.Reservation space = parts.space().reserve(entry.sizeBytes() - join.sizeBytes())) {
-            for (Part part : list.subList(join.count(), list.size())) {
+        try (Concatenation concatenation = parts.concatenations().begin(list, entry);
+                SpaceReservations.Reservation space =
+                        parts.space().reserve(entry.sizeBytes() - concatenation.sizeBytes())) {
+            for (Part part : list.subList(concatenation.count(), list.size())) {
                 if (part.sizeBytes() == 0) {
                     continue;
                 }
                 try (Opened opened = await(part, mayBeArriving)) {
                     if (opened == null) {
                         Seen fetched = disk.stat(Names.inPartial(name));
-                        if (join.sizeBytes()
+                        if (concatenation.sizeBytes()
                                 > (fetched == null ? 0 : fetched.stamp().sizeBytes())) {
-                            var unused = join.open(space).sync(); // reports any failed write
-                            disk.rename(Names.inPartial(join.name), Names.inPartial(name));
+                            var unused = concatenation.open(space).sync(); // reports any failed write
+                            disk.rename(Names.inPartial(concatenation.name), Names.inPartial(name));
                         }
                         return false;
                     }
-                    if (!join.append(part, opened::read, space)) {
+                    if (!concatenation.append(part, opened::read, space)) {
                         parts.log()
                                 .failure(
                                         LOG,
@@ -505,7 +506,7 @@ final class Reuse {
                     }
                 }
             }
-            if (!join.digest().equals(entry.sha256())) {
+            if (!concatenation.digest().equals(entry.sha256())) {
                 parts.log()
                         .failure(
                                 LOG,
@@ -513,10 +514,10 @@ final class Reuse {
                                 entry.path());
                 return false;
             }
-            FileStamp stamp = join.open(space).sync();
-            parts.saveDigests(join.digests());
+            FileStamp stamp = concatenation.open(space).sync();
+            parts.saveDigests(concatenation.digests());
             disk.delete(Names.inPartial(name));
-            kept.release(replace(join.name, name, entry.path(), stamp, false));
+            kept.release(replace(concatenation.name, name, entry.path(), stamp, false));
             return true;
         }
     }
@@ -593,12 +594,12 @@ final class Reuse {
         }
     }
 
-    /** Returns the parts of {@code entry} from its {@link Recipe} or from a hint, or an empty list. */
+    /** Returns the parts of {@code entry} from its {@link Recipe} or from an early concatenation, or an empty list. */
     private List<Part> awaitList(FileEntry entry) throws StorageException {
         Deadline deadline = new Deadline(parts.host().scheduler(), PARTS_TIMEOUT);
         while (true) {
             List<Part> recipe = takeRecipe(entry);
-            List<Part> list = recipe.isEmpty() ? parts.joins().guessParts(entry) : recipe;
+            List<Part> list = recipe.isEmpty() ? parts.concatenations().guessParts(entry) : recipe;
             if (list != null || deadline.isOver()) {
                 return list == null ? List.of() : list;
             }

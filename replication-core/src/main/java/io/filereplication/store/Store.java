@@ -73,8 +73,11 @@ public final class Store implements LocalFiles {
     /** Received files are fsynced on up to this many threads of the scheduler. */
     public static final int SYNC_THREADS = 32;
 
-    /** Parts are joined early on up to this many threads of the scheduler, which has them beside those of the pulls. */
-    public static final int JOIN_THREADS = 2;
+    /**
+     * Parts are concatenated early on up to this many threads of the scheduler, which has them beside those of the
+     * pulls.
+     */
+    public static final int CONCATENATION_THREADS = 2;
 
     /** A log line names at most this many files. */
     private static final int MAX_LOGGED_NAMES = 10;
@@ -561,7 +564,7 @@ public final class Store implements LocalFiles {
     @Override
     public long received(FileEntry entry) throws StorageException {
         Seen onDisk = disk.stat(Names.inPartial(Names.of(entry)));
-        return parts.joins().joinedBytes(entry)
+        return parts.concatenations().concatenatedBytes(entry)
                 + (onDisk == null ? 0 : onDisk.stamp().sizeBytes());
     }
 
@@ -612,7 +615,7 @@ public final class Store implements LocalFiles {
         }
         List<Kept> unpublished = losses.changed(entries, puts);
         collector.removed(unpublished);
-        parts.joins().changed(entries, puts);
+        parts.concatenations().changed(entries, puts);
         if (!unpublished.isEmpty() && isLossRecordScheduled.compareAndSet(false, true)) {
             scheduler.executeSoon(this::recordLosses);
         }
@@ -925,7 +928,7 @@ public final class Store implements LocalFiles {
     @Override
     public void close() {
         collector.close();
-        parts.joins().close();
+        parts.concatenations().close();
         switching.lock();
         try {
             journal.settle(parts.now());

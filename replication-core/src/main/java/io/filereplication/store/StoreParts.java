@@ -30,7 +30,7 @@ record StoreParts(
         Collector collector,
         FreeSpace space,
         Writeback writeback,
-        Joins joins,
+        Concatenations concatenations,
         ForeignFiles foreign,
         FileHasher hasher,
         NodeLog log,
@@ -45,8 +45,8 @@ record StoreParts(
         DigestStore digests = new DigestStore(disk);
         SpaceReservations reservations = new SpaceReservations(disk);
         Writeback writeback = new Writeback(disk, host.scheduler());
-        Joins joins = new Joins(disk, journal, partials, reservations, writeback, host);
-        Collector collector = new Collector(disk, journal, kept, partials, digests, joins, host, log, limits);
+        Concatenations concatenations = new Concatenations(disk, journal, partials, reservations, writeback, host);
+        Collector collector = new Collector(disk, journal, kept, partials, digests, concatenations, host, log, limits);
         return new StoreParts(
                 disk,
                 host,
@@ -55,9 +55,9 @@ record StoreParts(
                 partials,
                 digests,
                 collector,
-                new FreeSpace(disk, reservations, partials, joins, collector, host),
+                new FreeSpace(disk, reservations, partials, concatenations, collector, host),
                 writeback,
-                joins,
+                concatenations,
                 new ForeignFiles(),
                 new FileHasher(host.scheduler(), host.clock()),
                 log,
@@ -93,7 +93,7 @@ record StoreParts(
     /** See {@link PullStore#watchSwitches}. Requires {@link #switching}. */
     void announce(Switched effect) {
         watchers.forEach(watcher -> watcher.accept(effect));
-        joins.published(effect.published());
+        concatenations.published(effect.published());
     }
 
     Trash trash() {

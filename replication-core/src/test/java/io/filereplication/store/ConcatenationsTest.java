@@ -43,17 +43,17 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests that the parts of an upload are joined while they arrive, and that such a hint never does harm. */
-final class JoinsTest {
+/** Tests that the parts of an upload are concatenated while they arrive, and that this never does harm. */
+final class ConcatenationsTest {
     private static final int PART_BYTES = 400_000;
     private static final byte[] ONE = bytes(PART_BYTES, 1);
     private static final byte[] TWO = bytes(PART_BYTES, 2);
     private static final byte[] THREE = bytes(PART_BYTES, 3);
-    private static final byte[] ALL = joined(ONE, TWO, THREE);
+    private static final byte[] ALL = concatenated(ONE, TWO, THREE);
     private static final FileEntry OBJECT = entry("object", ALL, 1_000);
 
     private final Queue<Runnable> tasks = new ArrayDeque<>();
-    /** The parts that a concatenation had to open, because no hint had them. */
+    /** The parts that a concatenation had to open, because they were not appended early. */
     private final List<FileEntry> opened = new ArrayList<>();
 
     private StoreFixture fixture;
@@ -74,13 +74,13 @@ final class JoinsTest {
     }
 
     @AfterEach
-    void aCloseLeavesNothingOpenAndNoJoin() {
+    void aCloseLeavesNothingOpenAndNoConcatenation() {
         store.close();
         disk.assertNothingOpen();
-        assertThat(joinSizes()).isEmpty();
+        assertThat(copySizes()).isEmpty();
     }
 
-    private static byte[] joined(byte[]... parts) {
+    private static byte[] concatenated(byte[]... parts) {
         ByteArrayOutputStream all = new ByteArrayOutputStream();
         Stream.of(parts).forEach(all::writeBytes);
         return all.toByteArray();
@@ -94,7 +94,7 @@ final class JoinsTest {
     }
 
     private static String part(String upload, int number) {
-        return FilePath.HIDDEN_PREFIX + upload + "/0000" + number;
+        return Names.S3_PARTS + upload + "/0000" + number;
     }
 
     private FileEntry register(String path, byte[] content, Attributes attributes) {
@@ -154,7 +154,7 @@ final class JoinsTest {
         }
     }
 
-    private List<Integer> joinSizes() {
+    private List<Integer> copySizes() {
         return disk.ownNames("partial").stream()
                 .filter(name -> name.startsWith(PartialNames.COPY))
                 .map(name -> disk.bytes(Names.inPartial(name)).length)
@@ -205,16 +205,16 @@ final class JoinsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"123", "321", "213", "132", "11223", "1232"})
-    void partsAreJoinedBeforeCompleteInWhicheverOrderTheyArrive(String order) throws Exception {
+    void partsAreConcatenatedBeforeCompleteInWhicheverOrderTheyArrive(String order) throws Exception {
         FileEntry[] parts = new FileEntry[3];
         for (int number : order.chars().map(digit -> digit - '0').toArray()) {
             parts[number - 1] = upload(number, List.of(ONE, TWO, THREE).get(number - 1));
         }
 
-        assertThat(joinSizes()).containsExactly(ALL.length);
+        assertThat(copySizes()).containsExactly(ALL.length);
         assertThat(complete(List.of(parts))).isEqualTo(ALL);
         assertThat(opened).isEmpty();
-        assertThat(joinSizes()).isEmpty();
+        assertThat(copySizes()).isEmpty();
         assertThat(store.isPutting()).isFalse();
     }
 
@@ -227,32 +227,33 @@ final class JoinsTest {
     }
 
     @Test
-    void aReplacedPartEndsTheHint() throws Exception {
+    void aReplacedPartEndsTheEarlyConcatenation() throws Exception {
         List<FileEntry> parts = new ArrayList<>(uploadAll());
         parts.set(2, upload(3, ONE));
-        fixture.scheduler.advance(Joins.CHECK_INTERVAL);
+        fixture.scheduler.advance(Concatenations.CHECK_INTERVAL);
 
-        assertThat(joinSizes()).isEmpty();
-        assertThat(complete(parts)).isEqualTo(joined(ONE, TWO, ONE));
+        assertThat(copySizes()).isEmpty();
+        assertThat(complete(parts)).isEqualTo(concatenated(ONE, TWO, ONE));
     }
 
     @ParameterizedTest
     @ValueSource(ints = {1, 2})
-    void aReplacedPartAtTheBeginningGivesANewHint(int number) throws Exception {
+    void aReplacedPartAtTheBeginningGivesANewEarlyConcatenation(int number) throws Exception {
         List<FileEntry> parts = new ArrayList<>(List.of(upload(1, ONE), upload(2, ONE)));
         parts.set(number - 1, upload(number, TWO));
 
-        assertThat(complete(parts)).isEqualTo(number == 1 ? joined(TWO, ONE) : joined(ONE, TWO));
+        assertThat(complete(parts)).isEqualTo(number == 1 ? concatenated(TWO, ONE) : concatenated(ONE, TWO));
         assertThat(opened).isEmpty();
     }
 
     @Test
-    void anotherListDoesNotGetTheHint() throws Exception {
+    void anotherListDoesNotGetTheEarlyConcatenation() throws Exception {
         List<FileEntry> parts = uploadAll();
 
-        assertThat(complete(parts.subList(0, 2))).isEqualTo(joined(ONE, TWO));
-        assertThat(complete(List.of(parts.get(0), parts.get(2), parts.get(1)))).isEqualTo(joined(ONE, THREE, TWO));
-        assertThat(joinSizes()).containsExactly(ALL.length);
+        assertThat(complete(parts.subList(0, 2))).isEqualTo(concatenated(ONE, TWO));
+        assertThat(complete(List.of(parts.get(0), parts.get(2), parts.get(1))))
+                .isEqualTo(concatenated(ONE, THREE, TWO));
+        assertThat(copySizes()).containsExactly(ALL.length);
     }
 
     @ParameterizedTest
@@ -266,7 +267,7 @@ final class JoinsTest {
         disk.rot(part("u", number), 7);
         releaseWorkers();
 
-        assertThat(joinSizes()).isEmpty();
+        assertThat(copySizes()).isEmpty();
         assertThatThrownBy(() -> complete(parts)).hasMessage("damaged: " + part("u", number));
         assertThat(store.isPutting()).isFalse();
     }
@@ -289,25 +290,31 @@ final class JoinsTest {
         disk.place(second.path(), THREE); // only a SHA-256 could notice this
         releaseWorkers();
 
-        assertThat(joinSizes()).containsExactly(2 * PART_BYTES);
+        assertThat(copySizes()).containsExactly(2 * PART_BYTES);
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"visible/0000", FilePath.HIDDEN_PREFIX + "u/000", FilePath.HIDDEN_PREFIX + "u/x0000"})
-    void otherNamesAreNotJoined(String prefix) throws Exception {
+    @ValueSource(
+            strings = {
+                "visible/0000",
+                FilePath.HIDDEN_PREFIX + "u/0000",
+                Names.S3_PARTS + "u/000",
+                Names.S3_PARTS + "u/x0000"
+            })
+    void otherNamesAreNotConcatenated(String prefix) throws Exception {
         upload(prefix + 1, ONE, Attributes.NONE);
         upload(prefix + 2, TWO, Attributes.NONE);
 
-        assertThat(joinSizes()).isEmpty();
+        assertThat(copySizes()).isEmpty();
     }
 
     // The other members.
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void aMemberTakesItsHintWithOrWithoutTheRecipe(boolean hasRecipe) throws Exception {
+    void aMemberTakesItsEarlyConcatenationWithOrWithoutTheRecipe(boolean hasRecipe) throws Exception {
         upload(part("same size", 1), TWO, Attributes.NONE);
-        upload(part("same size", 2), joined(ONE, THREE), Attributes.NONE);
+        upload(part("same size", 2), concatenated(ONE, THREE), Attributes.NONE);
         List<FileEntry> parts = uploadAll();
         if (hasRecipe) {
             holdRecipe(parts);
@@ -315,12 +322,12 @@ final class JoinsTest {
         disk.failReads(name -> name.startsWith(FilePath.HIDDEN_PREFIX));
 
         assertThat(pull(OBJECT)).isEqualTo(ALL);
-        assertThat(joinSizes()).containsExactly(ALL.length);
+        assertThat(copySizes()).containsExactly(ALL.length);
     }
 
     @Test
-    void aFileOfTheSameSizeLeavesTheHintOfARunningUploadAlone() throws Exception {
-        FileEntry other = entry("other", joined(THREE, TWO, ONE), 900);
+    void aFileOfTheSameSizeLeavesTheEarlyConcatenationOfARunningUploadAlone() throws Exception {
+        FileEntry other = entry("other", concatenated(THREE, TWO, ONE), 900);
         upload(1, ONE);
         upload(2, TWO);
         FileEntry last = register(part("u", 3), THREE, Attributes.NONE);
@@ -341,11 +348,11 @@ final class JoinsTest {
         index++; // unlike the real manifest, this one shows a deletion as applied before the store learns of it
         FileEntry object = register("object", ALL, Attributes.NONE);
         delete(parts);
-        FileEntry later = register("later", joined(THREE, TWO, ONE), Attributes.NONE);
+        FileEntry later = register("later", concatenated(THREE, TWO, ONE), Attributes.NONE);
         delete(ofLater);
 
         assertThat(pull(object)).isEqualTo(ALL);
-        assertThat(pull(later)).isEqualTo(joined(THREE, TWO, ONE));
+        assertThat(pull(later)).isEqualTo(concatenated(THREE, TWO, ONE));
     }
 
     @Test
@@ -364,7 +371,7 @@ final class JoinsTest {
 
     @Test
     void aMemberFetchesOnlyTheRestIfTheLastPartWasDeletedBeforeItArrived() throws Exception {
-        byte[] all = joined(ALL, ONE);
+        byte[] all = concatenated(ALL, ONE);
         List<FileEntry> parts = new ArrayList<>(uploadAll());
         parts.add(register(part("u", 4), ONE, Attributes.NONE));
         FileEntry object = register("object", all, Attributes.NONE);
@@ -379,7 +386,7 @@ final class JoinsTest {
     }
 
     @Test
-    void deletedPartsStayUntilASlowHintHasAppendedThem() throws Exception {
+    void deletedPartsStayUntilASlowEarlyConcatenationHasAppendedThem() throws Exception {
         holdBackWorkers();
         List<FileEntry> parts = uploadAll();
         fixture.scheduler.executeWith(Runnable::run);
@@ -410,40 +417,40 @@ final class JoinsTest {
         assertThat(disk.ownNames("kept")).doesNotContain(Names.of(third));
     }
 
-    // A hint costs nothing.
+    // An early concatenation costs nothing.
 
     @Test
     void anAbortedUploadFreesAllItsSpaceWithinAMinute() throws Exception {
         delete(List.of(upload(1, ONE), upload(2, TWO), register(part("u", 3), ONE, Attributes.NONE), upload(4, THREE)));
-        assertThat(joinSizes()).containsExactly(2 * PART_BYTES);
+        assertThat(copySizes()).containsExactly(2 * PART_BYTES);
 
         fixture.scheduler.advance(Duration.ofSeconds(50));
-        assertThat(joinSizes()).isEmpty();
+        assertThat(copySizes()).isEmpty();
         assertThat(disk.ownNames("kept")).isEmpty();
     }
 
     @Test
-    void anIdleHintEndsAndIsNotBegunAgain() throws Exception {
+    void anIdleEarlyConcatenationEndsAndIsNotBegunAgain() throws Exception {
         upload(1, ONE);
         upload(2, TWO);
-        fixture.scheduler.advance(Joins.IDLE_TIMEOUT.minus(Joins.CHECK_INTERVAL));
+        fixture.scheduler.advance(Concatenations.IDLE_TIMEOUT.minus(Concatenations.CHECK_INTERVAL));
         upload(3, THREE);
-        fixture.scheduler.advance(Joins.IDLE_TIMEOUT.minus(Joins.CHECK_INTERVAL));
-        assertThat(joinSizes()).hasSize(1);
+        fixture.scheduler.advance(Concatenations.IDLE_TIMEOUT.minus(Concatenations.CHECK_INTERVAL));
+        assertThat(copySizes()).hasSize(1);
 
-        fixture.scheduler.advance(Joins.CHECK_INTERVAL);
+        fixture.scheduler.advance(Concatenations.CHECK_INTERVAL);
         upload(4, ONE);
-        assertThat(joinSizes()).isEmpty();
+        assertThat(copySizes()).isEmpty();
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"put", "stream", "fetch"})
-    void aHintGivesWayBeforeTheTrashAndBeforeAWriteFails(String write) throws Exception {
+    void anEarlyConcatenationGivesWayBeforeTheTrashAndBeforeAWriteFails(String write) throws Exception {
         start(new MemoryDisk(13L * PART_BYTES));
         delete(List.of(upload("lost", bytes(PART_BYTES, 9), Attributes.NONE)));
         fixture.scheduler.advance(Duration.ofMinutes(2));
         uploadAll();
-        assertThat(joinSizes()).containsExactly(ALL.length);
+        assertThat(copySizes()).containsExactly(ALL.length);
 
         byte[] large = new byte[6 * PART_BYTES];
         if (write.equals("fetch")) {
@@ -454,47 +461,48 @@ final class JoinsTest {
             }
         }
 
-        assertThat(joinSizes()).isEmpty();
+        assertThat(copySizes()).isEmpty();
         assertThat(store.deleted("")).hasSize(1);
     }
 
     @Test
-    void aHintLeavesAsMuchSpaceFreeAsItUses() throws Exception {
+    void anEarlyConcatenationLeavesAsMuchSpaceFreeAsItUses() throws Exception {
         start(new MemoryDisk(8L * PART_BYTES));
         List<FileEntry> parts = uploadAll();
 
-        assertThat(joinSizes()).isEmpty();
+        assertThat(copySizes()).isEmpty();
         assertThat(complete(parts)).isEqualTo(ALL);
     }
 
     @Test
-    void hintsAndTheirWorkersAreLimited() throws Exception {
+    void earlyConcatenationsAndTheirWorkersAreLimited() throws Exception {
         holdBackWorkers();
-        for (int upload = 0; upload <= Joins.MAX_HINTS; upload++) {
+        for (int upload = 0; upload <= Concatenations.MAX_EARLY; upload++) {
             upload(part("u" + upload, 1), bytes("a"), Attributes.NONE);
             upload(part("u" + upload, 2), bytes("b"), Attributes.NONE);
         }
-        assertThat(tasks).hasSize(Store.JOIN_THREADS);
+        assertThat(tasks).hasSize(Store.CONCATENATION_THREADS);
 
         releaseWorkers();
-        assertThat(joinSizes()).hasSize(Joins.MAX_HINTS).containsOnly(2);
+        assertThat(copySizes()).hasSize(Concatenations.MAX_EARLY).containsOnly(2);
     }
 
     @Test
     void uploadsOfOnePartDoNotCountAgainstTheLimit() throws Exception {
-        for (int upload = 0; upload < Joins.MAX_HINTS; upload++) {
+        for (int upload = 0; upload < Concatenations.MAX_EARLY; upload++) {
             delete(List.of(upload(part("u" + upload, 1), bytes("a"), Attributes.NONE)));
         }
         uploadAll();
 
-        assertThat(joinSizes()).containsExactly(ALL.length);
+        assertThat(copySizes()).containsExactly(ALL.length);
     }
 
     // Faults.
 
     @ParameterizedTest
     @CsvSource({"true, NO_ROOM", "false, NO_ROOM", "true, FAILED", "false, FAILED"})
-    void aFailureAtAnyStepLeavesNoJoinAndNoWrongFile(boolean isOrigin, StorageException.Kind kind) throws Exception {
+    void aFailureAtAnyStepLeavesNoConcatenationAndNoWrongFile(boolean isOrigin, StorageException.Kind kind)
+            throws Exception {
         AtomicInteger stepsLeft = new AtomicInteger();
         for (int step = 1; stepsLeft.get() <= 0; step++) {
             start();
@@ -504,27 +512,28 @@ final class JoinsTest {
             stepsLeft.set(step);
             disk.failWhen(kind, any -> stepsLeft.decrementAndGet() == 0);
             releaseWorkers();
-            boolean hasHintFailed = stepsLeft.get() <= 0;
+            boolean hasEarlyFailed = stepsLeft.get() <= 0;
             try {
                 assertThat(isOrigin ? complete(parts) : pull(OBJECT)).isEqualTo(ALL);
             } catch (StorageException e) {
-                assertThat(hasHintFailed)
-                        .as("a hint has failed the call: %s", e)
+                assertThat(hasEarlyFailed)
+                        .as("an early concatenation has failed the call: %s", e)
                         .isFalse();
             }
             assertThat(store.isPutting()).isFalse();
             disk.failWhen(kind, any -> false);
             store.collect();
-            fixture.scheduler.advance(Joins.IDLE_TIMEOUT); // the call may have failed before it took the hint
-            assertThat(joinSizes()).isEmpty();
-            aCloseLeavesNothingOpenAndNoJoin();
+            fixture.scheduler.advance(
+                    Concatenations.IDLE_TIMEOUT); // the call may have failed before it took the early one
+            assertThat(copySizes()).isEmpty();
+            aCloseLeavesNothingOpenAndNoConcatenation();
         }
         start();
     }
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void afterACrashAtAnyStepTheJoinIsGoneAndCompleteStillWorks(boolean isOrigin) throws Exception {
+    void afterACrashAtAnyStepTheConcatenationIsGoneAndCompleteStillWorks(boolean isOrigin) throws Exception {
         holdBackWorkers();
         List<FileEntry> parts = uploadAll();
         disk.settle();
@@ -549,7 +558,7 @@ final class JoinsTest {
             store.close();
             disk = crashed;
             store = fixture.start(disk);
-            assertThat(joinSizes()).isEmpty();
+            assertThat(copySizes()).isEmpty();
             assertThat(disk.bytes(Names.inKept(Names.of(OBJECT)))).isIn(null, ALL);
             assertThat(complete(parts)).isEqualTo(ALL);
         }

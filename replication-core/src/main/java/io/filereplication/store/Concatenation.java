@@ -27,16 +27,16 @@ import org.slf4j.LoggerFactory;
 
 /**
  * A file in {@code partial/} to which local files are appended, with the running hash of its bytes. Every local copy
- * and concatenation is written in this way, and {@link Joins} may have begun it before anybody asked for it.
+ * and concatenation is written in this way, and {@link Concatenations} may have begun it before anybody asked for it.
  *
- * <p>One thread at a time writes or closes a join. After a failed append, it can only be closed. The methods that do no
- * I/O are thread-safe, except for {@link #digests}.
+ * <p>One thread at a time writes or closes a concatenation. After a failed append, it can only be closed. The methods
+ * that do no I/O are thread-safe, except for {@link #digests}.
  */
-final class Join implements AutoCloseable {
+final class Concatenation implements AutoCloseable {
     /** The attribute of a part with the CRC32C of its bytes in Base64, which is far cheaper to check than a SHA-256. */
     static final String CRC_ATTRIBUTE = "x-amz-checksum-crc32c";
 
-    private static final Logger LOG = LoggerFactory.getLogger(Join.class);
+    private static final Logger LOG = LoggerFactory.getLogger(Concatenation.class);
 
     /** The name in {@code partial/}. The next start deletes such a file. */
     final String name;
@@ -44,7 +44,7 @@ final class Join implements AutoCloseable {
     private final Disk disk;
     private final Writeback writeback;
     private final PartialNames partials;
-    private final Consumer<Join> onEnd;
+    private final Consumer<Concatenation> onEnd;
     private final PrefixHasher hasher = new PrefixHasher();
     /** For each content, the index of the last part that has it. */
     private final Map<Sha256, Integer> expected = new ConcurrentHashMap<>();
@@ -56,7 +56,7 @@ final class Join implements AutoCloseable {
     private volatile Sha256 digest = Sha256.OF_EMPTY;
     private volatile boolean isEnded;
 
-    Join(Disk disk, Writeback writeback, PartialNames partials, Consumer<Join> onEnd) {
+    Concatenation(Disk disk, Writeback writeback, PartialNames partials, Consumer<Concatenation> onEnd) {
         this.disk = disk;
         this.writeback = writeback;
         this.partials = partials;
@@ -116,7 +116,8 @@ final class Join implements AutoCloseable {
 
     /** Appends a part of a file whose SHA-256 is not known yet. Returns false if the part is damaged. */
     boolean appendChecked(FileEntry part, Input<RuntimeException> in, Reservation space) throws StorageException {
-        // Other members may read the file at once, and an idle join must not occupy one of the few direct writers.
+        // Other members may read the file at once, and an idle concatenation must not occupy one of the few direct
+        // writers.
         open(space).useCache();
         long start = sizeBytes;
         CRC32C crc = new CRC32C();
@@ -176,7 +177,7 @@ final class Join implements AutoCloseable {
         return Sha256.of(sha256.digest());
     }
 
-    /** Ends the join, and leaves the open file and its {@link #name} to the caller. */
+    /** Ends the concatenation, and leaves the open file and its {@link #name} to the caller. */
     void detach() {
         isEnded = true;
         onEnd.accept(this);
