@@ -22,7 +22,7 @@ class BucketBackupIT {
     Path home;
 
     @Test
-    void aSecondRunReadsOnlyNewFilesAndANewClusterGetsTheAttributes() throws Exception {
+    void aRunAfterAKilledOneReadsOnlyNewFilesAndANewClusterGetsTheAttributes() throws Exception {
         assumeTrue(hasRestic(), "restic is not installed, or too old for 'backup --group-by'");
         List<Documents.Block> blocks = Documents.blocks(Documents.root().resolve("docs/deploy/backups.md"), "sh");
         assertThat(blocks).hasSize(3);
@@ -50,9 +50,21 @@ class BucketBackupIT {
                     .add("two changes", """
                             for name in replaced added; do echo two | fr put - $name --dir n1; done
                             export RESTIC_HOST=a-new-container
-                            # A backup is named after its second.
-                            while [ -e backups/$(date -u +%Y-%m-%dT%H-%M-%SZ) ]; do sleep 0.1; done
                             """)
+                    .add("a run that is killed during its backup", """
+                            mkfifo endless && exec 8<> endless
+                            killed() {
+                              restic "$@" < endless &
+                              until [ "$(restic list locks --no-lock --quiet)" ]; do kill -0 $!; sleep 0.1; done
+                              kill -9 $! && ! wait $!
+                              # A backup is named after its second.
+                              while [ -e backups/$(date -u +%Y-%m-%dT%H-%M-%SZ) ]; do sleep 0.1; done
+                            }
+                            killed backup --stdin
+                            """)
+                    .add(blocks.get(1))
+                    // Like a prune, this command takes the exclusive lock, but it then waits for its input.
+                    .add("a run that is killed during its prune", "killed key passwd --new-password-file endless\n")
                     .add(blocks.get(1))
                     .add("the new cluster", "start new 6301:6302\n")
                     .add(blocks.get(2))
