@@ -103,7 +103,8 @@ public interface FileChange extends AutoCloseable {
      *
      * <p>Pass the size if you know it. A file that cannot fit then fails here, whereas one of unknown size first pushes
      * the whole trash out. The size is only a hint, so compare it with the received bytes before
-     * {@link NewFile#finish}.
+     * {@link NewFile#finish}. Its space is reserved at once, so limit a size that a client has announced: while that
+     * client sends nothing, other puts and fetches can lack the space.
      *
      * @param sizeHint the expected size in bytes, for which disk space is reserved; 0 if unknown
      */

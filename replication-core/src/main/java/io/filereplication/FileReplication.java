@@ -53,6 +53,7 @@ import org.jspecify.annotations.Nullable;
  * calling thread.
  *
  * <p><b>Errors:</b> {@link StorageException} reports a problem with this node's disk, or that the node has closed it.
+ * Its kind {@link StorageException.Kind#BUSY} also reports that a read has waited in vain for a quorum.
  *
  * <p><b>Cancelling:</b> to give up a put, a delete or a commit, cancel its future or interrupt its blocking call. The
  * change has no effect unless this node has already sent it to the log. If so, it may still take effect, with the usual
@@ -374,7 +375,8 @@ public interface FileReplication {
 
     /**
      * Returns the deleted files that {@link FileChange#restore} can register again: they are in this node's trash, and
-     * their paths are unregistered. Sorted by path, then by the time of the delete.
+     * their paths are unregistered. Sorted by path, then by the time of the delete. The list can lag behind a delete
+     * for a moment, even on the node on which that delete has returned.
      *
      * <p>Until an operator accepts a manifest of another history, the list also has the files of the former history
      * that this manifest has replaced here. To restore such a file, call {@link FileChange#expect} with the registered

@@ -4,8 +4,8 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An operation on this node's disk failed. The message names the file and the reason. The kind tells the caller what to
- * do next.
+ * An operation on this node's disk failed, or cannot run now. The message names the file and the reason. The kind tells
+ * the caller what to do next.
  */
 public final class StorageException extends Exception {
     private static final long serialVersionUID = 1L;
@@ -23,7 +23,8 @@ public final class StorageException extends Exception {
         IN_THE_WAY,
         /**
          * The limit of concurrent puts is reached, another thread writes the same file, or another node uses the
-         * storage root. Retry soon.
+         * storage root. A read that must be current also fails with this kind if no quorum replies in time, and a view
+         * if a file is still missing. Retry soon.
          */
         BUSY,
         /** The calling thread was interrupted. The file itself may be fine. */

@@ -14,6 +14,10 @@ public final class TooFewCopiesException extends IOException {
     private final transient String shortage;
     private final transient Map<NodeId, String> reasons;
 
+    /**
+     * Reports that {@code path} needs {@code needed} copies on voters, but only {@code had} can be made.
+     * {@code reasons} may be empty; see {@link #reasons}.
+     */
     public TooFewCopiesException(FilePath path, int needed, int had, Map<NodeId, String> reasons) {
         this(
                 path + " needs " + needed + " copies on voters, but only " + had + " can be made" + text(reasons),

@@ -78,6 +78,7 @@ final class Snippets {
             Manifest manifest;
             ByteString entry;
             long index;
+            long length;
             ByteString question;
             Throwable cause;
             OutputStream out;

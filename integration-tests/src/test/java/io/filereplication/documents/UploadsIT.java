@@ -1,12 +1,14 @@
 package io.filereplication.documents;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIOException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
+import io.filereplication.Sha256;
 import io.filereplication.client.InMemoryFileReplication;
 import io.filereplication.cluster.TestCluster;
 import java.io.ByteArrayInputStream;
@@ -40,10 +42,12 @@ class UploadsIT {
             Map<String, Object> reader = Map.of("files", cluster.node(2).files(), "out", out);
             assertThat(run("files.openCurrent(", reader, "status")).isEqualTo(404);
 
-            upload(cluster.node(1).files(), content);
+            Object etag = upload(cluster.node(1).files(), content, BYTES);
 
             assertThat(run("files.openCurrent(", reader, "status")).isEqualTo(206);
             assertThat(out.toByteArray()).isEqualTo(Arrays.copyOfRange(content, 1_000, 1_500));
+            assertThat(etag)
+                    .isEqualTo(Sha256.of(Sha256.newDigest().digest(content)).hex());
         }
     }
 
@@ -51,9 +55,23 @@ class UploadsIT {
     void anUploadThatEndsEarlyRegistersNothing() {
         FileReplication files = new InMemoryFileReplication();
 
-        assertThatThrownBy(() -> upload(files, new byte[BYTES - 1])).isInstanceOf(EOFException.class);
+        assertThatThrownBy(() -> upload(files, new byte[BYTES - 1], BYTES)).isInstanceOf(EOFException.class);
 
         assertThat(files.list("", null, 1)).isEmpty();
+    }
+
+    @Test
+    void anExcessiveLengthReservesNothing() {
+        FileReplication files = new InMemoryFileReplication() {
+            @Override
+            public FileChange change() {
+                throw new AssertionError("The upload has begun");
+            }
+        };
+
+        assertThatIOException()
+                .isThrownBy(() -> upload(files, content, 100_000_001))
+                .withMessageContaining("too large");
     }
 
     @Test
@@ -72,9 +90,9 @@ class UploadsIT {
         assertThat(run("List<String> names", Map.of("files", files), "names")).isEqualTo(paths);
     }
 
-    private void upload(FileReplication files, byte[] body) throws Exception {
-        Map<String, Object> given = Map.of("files", files, "in", new ByteArrayInputStream(body));
-        assertThat(run("change.create(", given, "length")).isEqualTo((long) BYTES);
+    private Object upload(FileReplication files, byte[] body, long length) throws Exception {
+        Map<String, Object> given = Map.of("files", files, "in", new ByteArrayInputStream(body), "length", length);
+        return run("change.create(", given, "etag");
     }
 
     private Object run(String words, Map<String, Object> given, String result) throws Exception {

@@ -97,6 +97,7 @@ import org.jspecify.annotations.Nullable;
  *       thread runs one, returns before its events. All callbacks run on a committing thread, so one that blocks also
  *       blocks the commit.
  *   <li>Deleted and replaced files can be opened and restored until {@link #emptyTrash}, with no limit of time or size.
+ *       {@link #deleted} lists a file at once, whereas a node's list can lag behind a delete for a moment.
  *   <li>No state machine receives the bytes of {@link FileChange#attach}.
  * </ul>
  *
