@@ -9,10 +9,8 @@ import java.io.BufferedInputStream;
 import java.io.BufferedOutputStream;
 import java.io.DataInputStream;
 import java.io.DataOutputStream;
-import java.io.EOFException;
 import java.io.File;
 import java.io.IOException;
-import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -135,13 +133,7 @@ final class BulkLoadStateMachine extends BaseStateMachine {
 
     private static String read(FileReplication replicated, FileEntry entry) throws IOException, StorageException {
         try (OpenFile file = replicated.open(entry)) {
-            ByteBuffer bytes = ByteBuffer.allocate(Math.toIntExact(file.sizeBytes()));
-            while (bytes.hasRemaining()) {
-                if (file.read(bytes, bytes.position()) < 0) {
-                    throw new EOFException(entry.path() + " was truncated");
-                }
-            }
-            return new String(bytes.array(), StandardCharsets.UTF_8);
+            return new String(file.newInputStream().readAllBytes(), StandardCharsets.UTF_8);
         }
     }
 

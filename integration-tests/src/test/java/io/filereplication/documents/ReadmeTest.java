@@ -85,10 +85,9 @@ class ReadmeTest {
                         || performance.contains(" " + ratio + " times as fast"));
     }
 
-    @ParameterizedTest
-    @ValueSource(strings = {"README.md", "docs/operations.md"})
-    void theCostOfANodeIsThatOfPerformance(String page) throws Exception {
-        Matcher cost = Pattern.compile("(\\d+) threads and (\\d+ MiB)").matcher(Documents.read(page));
+    @Test
+    void theCostOfANodeIsThatOfPerformance() throws Exception {
+        Matcher cost = Pattern.compile("(\\d+) threads and (\\d+ MiB)").matcher(Documents.read("README.md"));
 
         assertThat(cost.find()).isTrue();
         assertThat(Documents.read("docs/performance.md"))

@@ -126,7 +126,7 @@ public final class KnownSettings {
     /** Returns a hint for the unknown {@code key}: similar keys, or the likely mistake. */
     String candidates(String key, String value) {
         if (key.startsWith(NodeKeys.PEERS)) {
-            return "write each member as ID=HOST:RAFT_PORT:DATA_PORT in the value of " + NodeKeys.PEERS;
+            return "write each member as NAME=HOST:RAFT_PORT:DATA_PORT in the value of " + NodeKeys.PEERS;
         }
         if (!key.startsWith(NODE) && PORTS.matcher(value).find()) {
             return "to continue a list of members, end the line with a backslash, or add another line that begins with "

@@ -26,11 +26,11 @@ public final class NodeKeys {
             "node.machine",
             "NAME",
             "",
-            "The name of this machine. A node without `node.id` is the member in `node.peers` whose host, or else whose id, is this name."
+            "The name of this machine. A node without `node.id` is the member in `node.peers` whose `HOST`, or else whose `NAME`, is this name."
                     + " By default, it is the variable `HOSTNAME`, or else the host name.");
     public static final String PEERS = option(
             "node.peers",
-            "ID=HOST:RAFT_PORT:DATA_PORT",
+            "NAME=HOST:RAFT_PORT:DATA_PORT",
             "",
             "The addresses of all members, including this node; repeat the option, or separate them with commas. This setting is required."
                     + " A new group starts with these members. At its first start, a node waits up to 30 s for them to respond, or without a limit if `node.join` is set.");

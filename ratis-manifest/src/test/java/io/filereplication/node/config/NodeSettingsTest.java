@@ -224,7 +224,7 @@ class NodeSettingsTest {
 
     @Test
     void aWrongKeyForTheMembersGetsNoAdviceAboutLines() {
-        rejected("write each member as ID=HOST", values("node.peers.n3", "host3.example:6001:6002"));
+        rejected("write each member as NAME=HOST", values("node.peers.n3", "host3.example:6001:6002"));
         rejected("known are [node.cluster", values("node.peer", "n3=host3.example:6001:6002"));
     }
 
