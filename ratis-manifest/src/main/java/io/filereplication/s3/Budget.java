@@ -30,6 +30,10 @@ final class Budget {
         return 2 * freeBytes.get() >= totalBytes;
     }
 
+    boolean isFree() {
+        return freeBytes.get() == totalBytes;
+    }
+
     boolean isExhausted() {
         return freeBytes.get() <= 0;
     }

@@ -71,6 +71,10 @@ final class XmlMemoryLimit {
         return true;
     }
 
+    synchronized boolean isFree() {
+        return held.isEmpty();
+    }
+
     /** Idempotent. */
     synchronized void release(Holder holder) {
         Held before = held.remove(holder);

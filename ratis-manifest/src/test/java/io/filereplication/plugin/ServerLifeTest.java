@@ -28,7 +28,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A server during its start, and after it is closed. */
+/** A server during its start, and after it or one of its groups is closed. */
 @Timeout(value = 3, unit = TimeUnit.MINUTES)
 @Tag("slow")
 class ServerLifeTest {
@@ -100,11 +100,31 @@ class ServerLifeTest {
 
     @Test
     void aClosedServerLeavesTheHeap() throws Exception {
-        List<WeakReference<Object>> closed = runAndClose();
+        awaitCollected(runAndClose());
+    }
 
+    @Test
+    void aDeletedGroupLeavesTheHeapWhileItsServerRuns() throws Exception {
+        EmbeddedMember member = EmbeddedMember.of("n1", directory);
+        try (FileReplicationServer server = member.builder().build()) {
+            server.start();
+            LocalCluster.addGroup(server.asRaftServer(), RaftGroup.valueOf(id, member.peer()), true);
+            Path source = Files.writeString(directory.resolve("source"), "a");
+            server.files(id).put(FilePath.of("a"), source, Attributes.NONE);
+            WeakReference<Object> manifest =
+                    new WeakReference<>(server.group(id).manifest());
+
+            LocalCluster.deleteGroup(server.asRaftServer(), id);
+            server.deleteFiles(id, TIMEOUT);
+
+            awaitCollected(List.of(manifest));
+        }
+    }
+
+    private static void awaitCollected(List<WeakReference<Object>> parts) {
         await().atMost(TIMEOUT).pollInterval(Duration.ofSeconds(1)).untilAsserted(() -> {
             Garbage.collect();
-            assertThat(closed).allMatch(part -> part.refersTo(null));
+            assertThat(parts).allMatch(part -> part.refersTo(null));
         });
     }
 

@@ -1,6 +1,8 @@
 package io.filereplication.s3;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.InstanceOfAssertFactories.type;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileChange;
@@ -34,6 +36,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
+import org.awaitility.Awaitility;
 
 /** An endpoint with the bucket {@code sales}, on files in memory into which a test can inject faults and races. */
 final class Fixture extends InMemoryFileReplication implements AutoCloseable {
@@ -190,5 +193,24 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
     @Override
     public void close() {
         endpoint.close();
+        assertBuffersReturned(endpoint);
+    }
+
+    /** Memory that a request does not return is missing for all later ones, until the node restarts. */
+    static void assertBuffersReturned(S3Endpoint endpoint) {
+        EndpointParts parts = assertThat(endpoint)
+                .extracting("shared", type(EndpointParts.class))
+                .actual();
+        Awaitility.await()
+                .pollDelay(Duration.ZERO)
+                .pollInterval(Duration.ofMillis(5))
+                .atMost(Duration.ofSeconds(30))
+                .untilAsserted(() -> assertThat(Map.of(
+                                "streams", parts.streams().isFree(),
+                                "puts", parts.puts().isFree(),
+                                "request documents", parts.requestDocuments().isFree(),
+                                "reply documents", parts.replyDocuments().isFree()))
+                        .as("the buffers are returned")
+                        .doesNotContainValue(false));
     }
 }

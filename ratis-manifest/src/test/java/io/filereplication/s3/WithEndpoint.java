@@ -11,7 +11,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Gives each test its own endpoint, and checks that no request leaves a change open. */
+/** Gives each test its own endpoint, and checks that no request leaves a change open or keeps a buffer. */
 abstract class WithEndpoint {
     @TempDir
     Path directory;
