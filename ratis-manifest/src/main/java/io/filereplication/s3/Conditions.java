@@ -3,6 +3,7 @@ package io.filereplication.s3;
 import io.filereplication.FileEntry;
 import io.filereplication.s3.S3Exception.Code;
 import java.time.DateTimeException;
+import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
@@ -16,6 +17,7 @@ import org.jspecify.annotations.Nullable;
 /** The {@code If-} headers of a request, evaluated in the order of RFC 9110. */
 final class Conditions {
     private static final int MAX_DATE_CHARS = 64;
+    private static final Duration MAX_AHEAD = Duration.ofMinutes(1);
     private static final DateTimeFormatter HTTP_DATE = DateTimeFormatter.ofPattern(
                     "EEE, dd MMM uuuu HH:mm:ss 'GMT'", Locale.US)
             .withZone(ZoneOffset.UTC);
@@ -61,21 +63,39 @@ final class Conditions {
     }
 
     /**
-     * Evaluates the conditions of a read. Returns false if the client's copy is current.
-     *
-     * @param prefix begins the names of the headers
+     * Returns true if {@code time} comes from a wrong clock. An object keeps such a time when it is replaced, so a
+     * cache that compares it would never see the new bytes.
      */
-    static boolean isModified(Request request, String prefix, FileEntry entry) throws S3Exception {
+    static boolean isFarAhead(Instant time, Instant now) {
+        return time.isAfter(now.plus(MAX_AHEAD));
+    }
+
+    /** Evaluates the conditions of a GET or a HEAD. Returns false if the client's copy is current. */
+    static boolean isModified(Request request, FileEntry entry, Instant now) throws S3Exception {
+        Instant since = parseDate(request.header("if-modified-since"));
+        return isModified(request, "", entry, since != null && isFarAhead(since, now) ? null : since);
+    }
+
+    /** Throws unless the {@code x-amz-copy-source-if-} conditions hold. */
+    static void requireCopyable(Request request, FileEntry source) throws S3Exception {
+        String prefix = Operation.COPY_SOURCE + "-";
+        if (!isModified(request, prefix, source, parseDate(request.header(prefix + "if-modified-since")))) {
+            throw failed("on the source of the copy");
+        }
+    }
+
+    /** {@code prefix} begins the names of the headers. */
+    private static boolean isModified(Request request, String prefix, FileEntry entry, @Nullable Instant since)
+            throws S3Exception {
         String match = request.header(prefix + "if-match");
         Instant unmodified = parseDate(request.header(prefix + "if-unmodified-since"));
         if (match != null ? !matches(match, entry) : unmodified != null && isAfter(entry, unmodified)) {
             throw failed(match != null ? "If-Match" : "If-Unmodified-Since");
         }
         String noneMatch = request.header(prefix + "if-none-match");
-        Instant modified = parseDate(request.header(prefix + "if-modified-since"));
         return noneMatch != null
                 ? !matches(noneMatch.replace("W/", ""), entry)
-                : modified == null || isAfter(entry, modified);
+                : since == null || isAfter(entry, since);
     }
 
     /** Returns false if {@code If-Range} names another version, so that the client needs the complete object. */

@@ -11,6 +11,8 @@ import io.filereplication.s3.S3Exception.Code;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.InstantSource;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -18,7 +20,7 @@ import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /** GetObject and HeadObject, and the source of a copy. Thread-safe. */
-record ObjectReads(FileReplication files, Namespace namespace, Workers workers) {
+record ObjectReads(FileReplication files, Namespace namespace, Workers workers, InstantSource clock) {
     /** After this time a waiting read looks at the manifest again, because the object may have been deleted. */
     private static final Duration POLL = Duration.ofSeconds(1);
 
@@ -118,13 +120,16 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers) 
     }
 
     /** Returns the reply without its file. */
-    static Reply head(Request request, FileEntry entry) throws S3Exception {
+    Reply head(Request request, FileEntry entry) throws S3Exception {
+        Instant now = clock.instant();
+        Instant stored = Metadata.lastModified(entry);
         Map<String, String> headers = Metadata.of(entry).headersFor(request);
         headers.put("etag", ETag.of(entry).quoted());
-        headers.put("last-modified", Conditions.formatDate(Metadata.lastModified(entry)));
+        headers.put("last-modified", Conditions.formatDate(Conditions.isFarAhead(stored, now) ? now : stored));
+        headers.put("date", Conditions.formatDate(now));
         headers.put("accept-ranges", "bytes");
-        if (!Conditions.isModified(request, "", entry)) {
-            headers.keySet().retainAll(Set.of("etag", "last-modified", "cache-control", "expires"));
+        if (!Conditions.isModified(request, entry, now)) {
+            headers.keySet().retainAll(Set.of("etag", "last-modified", "date", "cache-control", "expires"));
             return new Reply(304, headers, ByteBuffer.allocate(0), null, Range.NONE);
         }
         Range range = range(request, entry);
@@ -145,12 +150,5 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers) 
             return entry.sizeBytes() == 0 ? null : new Range(0, entry.sizeBytes());
         }
         return header != null && Conditions.allowRange(request, entry) ? Range.parse(header, entry.sizeBytes()) : null;
-    }
-
-    /** Throws unless the {@code x-amz-copy-source-if-} conditions hold. */
-    static void requireCopyable(Request request, FileEntry source) throws S3Exception {
-        if (!Conditions.isModified(request, Operation.COPY_SOURCE + "-", source)) {
-            throw Conditions.failed("on the source of the copy");
-        }
     }
 }

@@ -39,7 +39,7 @@ final class OperationDispatcher {
         this.workers = workers;
         this.namespace = new Namespace(files, workers, clock);
         this.buckets = new Buckets(files, namespace);
-        this.reads = new ObjectReads(files, namespace, workers);
+        this.reads = new ObjectReads(files, namespace, workers, clock);
         this.writes = new ObjectWrites(files, namespace, reads, workers, clock);
         this.cleaner = new UploadCleaner(files, workers, clock);
         this.uploads = new Uploads(files, namespace, reads, cleaner, workers, clock, new ConcurrentHashMap<>());
@@ -115,8 +115,7 @@ final class OperationDispatcher {
             case COPY_OBJECT -> writes.copy(request, caller);
             case GET_OBJECT -> reads.get(request, caller);
             case HEAD_OBJECT ->
-                ObjectReads.head(request, namespace.require(ObjectName.of(request)))
-                        .now();
+                reads.head(request, namespace.require(ObjectName.of(request))).now();
             case DELETE_OBJECT -> writes.delete(request);
             case CREATE_MULTIPART_UPLOAD -> uploads.create(request);
             case UPLOAD_PART -> uploads.putPart(request, body);

@@ -98,10 +98,10 @@ final class ReplySender {
 
     private HttpResponse head(int status, Map<String, String> headers) {
         HttpResponse head = new DefaultHttpResponse(HttpVersion.HTTP_1_1, HttpResponseStatus.valueOf(status));
-        headers.forEach((name, value) -> head.headers().set(name.equals("etag") ? "ETag" : name, value));
         head.headers()
                 .set("x-amz-request-id", requestId)
                 .set("date", Conditions.formatDate(shared.clock().instant()));
+        headers.forEach((name, value) -> head.headers().set(name.equals("etag") ? "ETag" : name, value));
         return head;
     }
 

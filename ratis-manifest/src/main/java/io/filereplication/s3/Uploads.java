@@ -134,7 +134,7 @@ record Uploads(
         FilePath path = target(request);
         String header = request.header(Operation.COPY_SOURCE + "-range");
         return reads.whenLocal(ObjectName.sourceOf(request), workers.copying, caller, source -> {
-            ObjectReads.requireCopyable(request, source);
+            Conditions.requireCopyable(request, source);
             Range range =
                     header == null ? new Range(0, source.sizeBytes()) : Range.parseExactly(header, source.sizeBytes());
             if (range.sizeBytes() > Body.MAX_FILE_BYTES) {

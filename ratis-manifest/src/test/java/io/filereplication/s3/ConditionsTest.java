@@ -2,6 +2,9 @@ package io.filereplication.s3;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -80,6 +83,69 @@ class ConditionsTest extends WithEndpoint {
         assertThat(s3.call(method, target).header(header, value).send().status())
                 .isEqualTo(status);
         assertThat(send("GET", "/sales/a").body()).isEqualTo("old");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"GET", "HEAD"})
+    void aCacheGetsNewBytesAfterAClockWasDaysAhead(String method) throws Exception {
+        Instant now = s3.now;
+        String ahead = Conditions.formatDate(putWithClock(now.plus(Duration.ofDays(3))));
+        s3.now = now;
+        put("/sales/a", "new");
+
+        Call.Response response = read(method, "if-modified-since", ahead);
+
+        assertThat(response.status()).isEqualTo(200);
+        String date = Conditions.formatDate(now);
+        assertThat(response.headers()).containsEntry("last-modified", date).containsEntry("date", date);
+        put("/sales/a", "newer");
+        assertThat(read(method, "if-modified-since", date).status()).isEqualTo(200);
+        assertThat(read(method, "if-none-match", "*").headers()).containsEntry("last-modified", date);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"60, 0, 304", "61, 61, 200"})
+    void aTimeIsReplacedOnlyIfItIsOverAMinuteAhead(int secondsAhead, int correction, int status) throws Exception {
+        Instant stored = putWithClock(s3.now.plus(Duration.ofDays(3)));
+        s3.now = stored.minusSeconds(secondsAhead);
+
+        Call.Response response = read("GET", "if-modified-since", Conditions.formatDate(stored));
+
+        assertThat(response.status()).isEqualTo(status);
+        assertThat(response.headers())
+                .containsEntry("last-modified", Conditions.formatDate(stored.minusSeconds(correction)));
+    }
+
+    @Test
+    void listingsAndOtherConditionsKeepATimeThatIsAhead() throws Exception {
+        Instant now = s3.now;
+        Instant stored = putWithClock(now.plus(Duration.ofDays(3)));
+        s3.now = now;
+        String ahead = Conditions.formatDate(stored);
+        String date = Conditions.formatDate(now);
+
+        assertThat(Instant.parse(send("GET", "/sales").first("LastModified"))).isEqualTo(stored);
+        assertThat(read("GET", "if-unmodified-since", ahead).status()).isEqualTo(200);
+        assertThat(read("GET", "if-unmodified-since", date).status()).isEqualTo(412);
+        assertThat(resume(ahead)).startsWith("206");
+        assertThat(resume(date)).startsWith("200");
+        Call copy = s3.call("PUT", "/sales/b").header("x-amz-copy-source", "sales/a");
+        assertThat(copy.header("x-amz-copy-source-if-modified-since", ahead)
+                        .send()
+                        .status())
+                .isEqualTo(412);
+    }
+
+    /** Returns the stored time. The endpoint's clock dates only a put that repeats the content. */
+    private Instant putWithClock(Instant time) throws Exception {
+        s3.now = time;
+        put("/sales/a", "old");
+        put("/sales/a", "old");
+        return time.truncatedTo(ChronoUnit.SECONDS);
+    }
+
+    private Call.Response read(String method, String header, String value) throws Exception {
+        return s3.call(method, "/sales/a").header(header, value).send();
     }
 
     private Call copy(String target, String header, String value) {
