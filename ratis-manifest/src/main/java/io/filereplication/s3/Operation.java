@@ -125,11 +125,15 @@ enum Operation {
         return UNKNOWN;
     }
 
-    /** S3 ignores parameters that begin with {@code x-}, such as the SDKs' {@code x-id}. */
     private boolean accepts(Map<String, String> query) {
         return (subresource.isEmpty() || query.containsKey(subresource))
-                && query.keySet().stream()
-                        .allMatch(name -> parameters.contains(name) || name.regionMatches(true, 0, "x-", 0, 2));
+                && query.keySet().stream().allMatch(name -> parameters.contains(name) || isIgnored(method, name));
+    }
+
+    /** The SDKs add parameters such as {@code x-id}, and Bun adds {@code response-content-type} to a presigned PUT. */
+    private static boolean isIgnored(String method, String parameter) {
+        return parameter.regionMatches(true, 0, "x-", 0, 2)
+                || (method.equals("PUT") && parameter.startsWith("response-"));
     }
 
     boolean isRead() {
@@ -150,7 +154,7 @@ enum Operation {
     void requireSupported(Request request) throws S3Exception {
         if (this == UNKNOWN) {
             String names = request.query().keySet().stream()
-                    .filter(name -> !name.regionMatches(true, 0, "x-", 0, 2))
+                    .filter(name -> !isIgnored(request.method(), name))
                     .sorted()
                     .collect(Collectors.joining("&"));
             throw Code.NOT_IMPLEMENTED.because(request + (names.isEmpty() ? "" : " with " + quote(names))

@@ -109,6 +109,38 @@ class RequestFormsTest extends WithEndpoint {
         assertThat(s3.paths("sales/")).isEmpty();
     }
 
+    /** Without a signature or a checksum, only the declared length shows that a chunk is missing. */
+    @Test
+    void rejectsWellFormedChunksThatEndBeforeTheDeclaredLength() throws Exception {
+        Call put = put(Call.Form.UNSIGNED_CHUNKS_WITH_TRAILER).corrupt(body -> body.replace("1\r\n9\r\n", ""));
+
+        assertThat(put.send().outcome()).isEqualTo("400 IncompleteBody");
+        assertThat(s3.paths("sales/")).isEmpty();
+    }
+
+    /** Bun adds the type to each presigned URL. */
+    @Test
+    void aPutIgnoresTheParametersThatChangeTheHeadersOfAGet() throws Exception {
+        String overrides = "response-content-type=image%2Fpng&response-content-disposition=inline";
+        String part =
+                "partNumber=1&uploadId=" + send("POST", "/sales/c?uploads").first("UploadId");
+
+        for (String target : List.of("/sales/a?", "/sales/c?" + part + "&")) {
+            Call put = s3.call("PUT", target + overrides).form(Call.Form.PRESIGNED);
+            assertThat(put.body(BODY).send().outcome()).as(target).isEqualTo("200");
+        }
+        Call copy = s3.call("PUT", "/sales/b?" + overrides).header("x-amz-copy-source", "sales/a");
+        assertThat(copy.send().outcome()).isEqualTo("200");
+
+        assertThat(s3.paths("sales/")).containsExactly("sales/a", "sales/b");
+        Call.Response stored = send("GET", "/sales/a");
+        assertThat(stored.body()).isEqualTo(BODY);
+        assertThat(stored.headers())
+                .containsEntry("content-type", "binary/octet-stream")
+                .doesNotContainKey("content-disposition");
+        assertThat(send("PUT", "/sales/a?tagging&" + overrides).status()).isEqualTo(501);
+    }
+
     @ParameterizedTest
     @EnumSource(names = ".*CHUNKS.*|SHA256", mode = EnumSource.Mode.MATCH_ALL)
     void rejectsABodyThatIsCutOrChangedAnywhere(Call.Form form) throws Exception {
