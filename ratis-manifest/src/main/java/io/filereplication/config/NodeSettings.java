@@ -3,6 +3,7 @@ package io.filereplication.config;
 import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.setup.ServerPorts;
+import io.filereplication.setup.TlsFiles;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.File;
 import java.io.IOException;
@@ -57,7 +58,7 @@ import org.jspecify.annotations.Nullable;
  * @param secrets file with the cluster's secrets, or null for the environment variable
  * @param cluster distinguishes clusters with the same secret
  * @param socket path of the socket for commands
- * @param otherKeyFiles further files that the readers must not get
+ * @param keyFiles the keys of TLS and of the endpoints, which the readers must not get
  * @param secretTls true if the settings ask for TLS from the secret. A node that listens beyond loopback may use it
  *     without them
  * @param properties settings of Ratis and of file replication
@@ -77,7 +78,7 @@ public record NodeSettings(
         @Nullable Path secrets,
         String cluster,
         Path socket,
-        List<Path> otherKeyFiles,
+        List<Path> keyFiles,
         boolean secretTls,
         RaftProperties properties,
         Parameters parameters) {
@@ -137,6 +138,10 @@ public record NodeSettings(
         // A listener cannot bootstrap a group.
         boolean waits = role == RaftPeerRole.LISTENER || !peers.contains(self) || (joins && peers.size() == 1);
         String secrets = NodeKeys.value(values, NodeKeys.SECRETS);
+        List<Path> keyFiles = new ArrayList<>(otherKeyFiles);
+        if (!NodeKeys.value(values, NodeKeys.TLS_KEY).isBlank()) {
+            keyFiles.add(path(home, values, NodeKeys.TLS_KEY, repeated -> {}));
+        }
         return new NodeSettings(
                 self,
                 MemberName.of(entry),
@@ -151,7 +156,7 @@ public record NodeSettings(
                 SettingText.plain(secrets).equals(ENVIRONMENT) ? null : path(home, values, NodeKeys.SECRETS, warnings),
                 name(values, NodeKeys.CLUSTER, warnings),
                 path(home, values, NodeKeys.SOCKET, warnings),
-                otherKeyFiles,
+                keyFiles,
                 secretTls(values),
                 properties,
                 tls(home, values, warnings));
@@ -228,11 +233,8 @@ public record NodeSettings(
 
     /** The secrets, the keys, and the directory of the control socket. */
     private List<Path> privateFiles() {
-        GrpcTlsConfig tls = GrpcConfigKeys.TLS.conf(parameters);
-        File tlsKey = tls == null ? null : tls.getPrivateKeyFile();
-        Stream<Path> own = Stream.of(secrets, socket.getParent(), tlsKey == null ? null : tlsKey.toPath())
-                .filter(Objects::nonNull);
-        return Stream.concat(own, otherKeyFiles.stream()).toList();
+        Stream<Path> own = Stream.of(secrets, socket.getParent()).filter(Objects::nonNull);
+        return Stream.concat(own, keyFiles.stream()).toList();
     }
 
     /** Returns the settings of Ratis and of file replication. */
@@ -465,16 +467,15 @@ public record NodeSettings(
         File key = file(home, values, NodeKeys.TLS_KEY, warnings);
         File certificate = file(home, values, NodeKeys.TLS_CERTIFICATE, warnings);
         File trust = file(home, values, NodeKeys.TLS_TRUST, warnings);
-        GrpcConfigKeys.TLS.setConf(parameters, new GrpcTlsConfig(key, certificate, trust, true));
-        TlsConf stream = TlsConf.newBuilder()
+        GrpcTlsConfig.Builder builder = GrpcTlsConfig.newBuilder()
                 .setName(NodeKeys.value(values, NodeKeys.ID))
-                .setPrivateKey(new TlsConf.PrivateKeyConf(key))
-                .setKeyCertificates(new TlsConf.CertificatesConf(certificate))
                 .setTrustCertificates(new TlsConf.CertificatesConf(trust))
-                .setMutualTls(true)
-                .build();
-        NettyConfigKeys.DataStream.Server.setTlsConf(parameters, stream);
-        NettyConfigKeys.DataStream.Client.setTlsConf(parameters, stream);
+                .setMutualTls(true);
+        TlsFiles.setKeyPair(builder, key, certificate, warnings);
+        GrpcTlsConfig conf = builder.build();
+        GrpcConfigKeys.TLS.setConf(parameters, conf);
+        NettyConfigKeys.DataStream.Server.setTlsConf(parameters, conf);
+        NettyConfigKeys.DataStream.Client.setTlsConf(parameters, conf);
         return parameters;
     }
 

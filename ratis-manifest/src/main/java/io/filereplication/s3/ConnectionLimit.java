@@ -7,27 +7,28 @@ import java.util.Set;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
 
 /**
- * Limits the connections of an endpoint. Connections that have not sent a valid signature yet have their own limit, and
- * a new one displaces the oldest. A client without a key therefore cannot occupy the places of clients with keys.
- * Thread-safe.
+ * Limits the connections of an endpoint. Connections that have not sent a valid signature yet have half as many places
+ * of their own. They borrow free places up to the full limit, because the clients of a burst connect before any of them
+ * signs. Beyond that, a new one displaces the oldest, so a client without a key never takes the place of a signed
+ * connection. Thread-safe.
  */
 @SuppressWarnings("FutureReturnValueIgnored") // Closing does not fail.
 final class ConnectionLimit {
     private final int maxSigned;
-    private final int maxUnsigned;
+    private final int maxTotal;
     private final Set<Channel> signed = new HashSet<>();
     /** Oldest first. */
     private final Set<Channel> unsigned = new LinkedHashSet<>();
 
     ConnectionLimit(int maxSigned) {
         this.maxSigned = maxSigned;
-        this.maxUnsigned = Math.max(1, maxSigned / 2);
+        this.maxTotal = maxSigned + Math.max(1, maxSigned / 2);
     }
 
     void add(Channel channel) {
         Channel displaced = null;
         synchronized (this) {
-            if (unsigned.size() == maxUnsigned) {
+            if (unsigned.size() == maxSigned || unsigned.size() + signed.size() == maxTotal) {
                 displaced = unsigned.iterator().next();
                 unsigned.remove(displaced);
             }

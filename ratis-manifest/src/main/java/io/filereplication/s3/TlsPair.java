@@ -134,13 +134,43 @@ final class TlsPair {
 
     private static Loaded load(Texts texts) throws SSLException, GeneralSecurityException {
         List<X509Certificate> chain = PemFiles.chain(texts.certificate());
-        PrivateKey key = PemFiles.key(texts.key(), chain.get(0).getPublicKey());
+        try {
+            return new Loaded(
+                    texts,
+                    context(texts.key(), chain),
+                    chain.get(0).getNotAfter().toInstant());
+        } catch (SSLException | GeneralSecurityException e) {
+            for (int i = 1; i < chain.size(); i++) {
+                if (fits(texts.key(), chain.get(i))) {
+                    throw new GeneralSecurityException(
+                            "the key's certificate is number " + (i + 1) + " in its file, but must be the first", e);
+                }
+            }
+            throw e;
+        }
+    }
+
+    private static boolean fits(String keyText, X509Certificate certificate) {
+        try {
+            context(keyText, List.of(certificate));
+            return true;
+        } catch (SSLException | GeneralSecurityException e) {
+            return false;
+        }
+    }
+
+    private static SslContext context(String keyText, List<X509Certificate> chain)
+            throws SSLException, GeneralSecurityException {
+        PrivateKey key = PemFiles.key(keyText, chain.get(0).getPublicKey());
         // Netty's native TLS cannot use keys such as Ed25519.
         SslProvider provider = List.of("RSA", "EC").contains(key.getAlgorithm()) ? null : SslProvider.JDK;
-        SslContext tls =
-                SslContextBuilder.forServer(key, chain).sslProvider(provider).build();
+        // Java's default key store rejects a chain with a duplicate or in another order, which clients accept.
+        SslContext tls = SslContextBuilder.forServer(key, chain)
+                .keyStoreType("JKS")
+                .sslProvider(provider)
+                .build();
         tryHandshake(tls, provider);
-        return new Loaded(texts, tls, chain.get(0).getNotAfter().toInstant());
+        return tls;
     }
 
     /** Connects to {@code tls} in memory, because only a handshake fails if the key belongs to another certificate. */

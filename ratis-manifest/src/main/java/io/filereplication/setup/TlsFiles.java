@@ -1,12 +1,13 @@
 package io.filereplication.setup;
 
+import java.io.ByteArrayInputStream;
 import java.io.File;
 import java.io.IOException;
-import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
+import java.security.PrivateKey;
 import java.security.PublicKey;
 import java.security.Signature;
 import java.security.cert.CertificateException;
@@ -15,6 +16,7 @@ import java.security.cert.CertificateFactory;
 import java.security.cert.CertificateNotYetValidException;
 import java.security.cert.X509Certificate;
 import java.security.spec.PKCS8EncodedKeySpec;
+import java.util.ArrayList;
 import java.util.Base64;
 import java.util.HashSet;
 import java.util.List;
@@ -25,10 +27,13 @@ import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import javax.security.auth.x500.X500Principal;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.security.TlsConf;
+import org.apache.ratis.security.TlsConf.CertificatesConf;
+import org.apache.ratis.security.TlsConf.PrivateKeyConf;
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslContextBuilder;
 import org.jspecify.annotations.Nullable;
 
@@ -70,6 +75,46 @@ public final class TlsFiles {
         });
     }
 
+    /**
+     * Gives {@code conf} its key and its certificates. Ratis fails on a file that has a certificate twice or in another
+     * order than the chain, so it gets the ordered chain instead of such a file. {@link #check} reports wrong files.
+     */
+    public static void setKeyPair(TlsConf.Builder conf, File key, File certificate, Consumer<String> warnings) {
+        List<X509Certificate> found = certificates(certificate);
+        List<X509Certificate> chain = chainOfFirst(found);
+        PrivateKey own = chain.equals(found) ? null : keyOf(chain.get(0), key);
+        if (own == null) {
+            conf.setPrivateKey(new PrivateKeyConf(key)).setKeyCertificates(new CertificatesConf(certificate));
+        } else {
+            conf.setPrivateKey(new PrivateKeyConf(own)).setKeyCertificates(new CertificatesConf(chain));
+            warnIfNotValid(certificate, chain.get(0), warnings);
+        }
+    }
+
+    private static List<X509Certificate> chainOfFirst(List<X509Certificate> found) {
+        List<X509Certificate> chain = new ArrayList<>(found.stream().limit(1).toList());
+        for (int i = 0; i < chain.size(); i++) {
+            X500Principal issuer = chain.get(i).getIssuerX500Principal();
+            found.stream()
+                    .filter(each -> each.getSubjectX500Principal().equals(issuer) && !chain.contains(each))
+                    .findFirst()
+                    .ifPresent(chain::add);
+        }
+        return chain;
+    }
+
+    /** Returns none if the file has another form. It may also contain the key. */
+    private static List<X509Certificate> certificates(File file) {
+        byte[] pem = PKCS8.matcher(text(file)).replaceAll("").strip().getBytes(StandardCharsets.ISO_8859_1);
+        try {
+            return CertificateFactory.getInstance("X.509").generateCertificates(new ByteArrayInputStream(pem)).stream()
+                    .map(X509Certificate.class::cast)
+                    .toList();
+        } catch (CertificateException e) {
+            return List.of();
+        }
+    }
+
     /** Returns the TLS configurations of all ports and clients. */
     static Stream<TlsConf> configurations(Parameters parameters) {
         return Stream.of(
@@ -84,7 +129,7 @@ public final class TlsFiles {
 
     private static @Nullable File trust(TlsConf conf) {
         TlsConf.TrustManagerConf trust = conf.getTrustManager();
-        TlsConf.CertificatesConf certificates = trust == null ? null : trust.getTrustCertificates();
+        CertificatesConf certificates = trust == null ? null : trust.getTrustCertificates();
         return certificates == null ? null : certificates.getFile();
     }
 
@@ -108,19 +153,28 @@ public final class TlsFiles {
         } catch (IllegalArgumentException e) {
             throw new IllegalArgumentException(KEY + key + " " + reason(key), e);
         }
-        try (InputStream in = Files.newInputStream(certificate.toPath())) {
-            X509Certificate first =
-                    (X509Certificate) CertificateFactory.getInstance("X.509").generateCertificate(in);
-            Matcher pem = PKCS8.matcher(text(key));
-            if (pem.find() && !isKeyPair(Base64.getMimeDecoder().decode(pem.group(1)), first.getPublicKey())) {
+        List<X509Certificate> found = certificates(certificate);
+        if (found.isEmpty()) {
+            // Ratis can read the file, so the form is only unknown here.
+            warnings.accept(CERTIFICATE + certificate + " could not be compared with its key");
+            return;
+        }
+        if (SIGNATURES.containsKey(found.get(0).getPublicKey().getAlgorithm())
+                && PKCS8.matcher(text(key)).find()) {
+            int own = found.stream()
+                    .map(each -> keyOf(each, key) != null)
+                    .toList()
+                    .indexOf(true);
+            if (own < 0) {
                 throw new IllegalArgumentException(KEY + key + " does not belong to the certificate " + certificate
                         + " (node.tls.certificate): name the key with which this certificate was requested");
             }
-            warnIfNotValid(certificate, first, warnings);
-        } catch (IOException | CertificateException e) {
-            // Ratis can read the file, so the form is only unknown here.
-            warnings.accept(CERTIFICATE + certificate + " could not be compared with its key: " + e.getMessage());
+            if (own > 0) {
+                throw new IllegalArgumentException(CERTIFICATE + certificate + " has the key's certificate as number "
+                        + (own + 1) + ", but it must be the first: move it to the top");
+            }
         }
+        warnIfNotValid(certificate, found.get(0), warnings);
     }
 
     /** Only warns, because members accept a certificate that they trust by itself, whatever its dates. */
@@ -157,22 +211,26 @@ public final class TlsFiles {
         }
     }
 
-    /** Returns false if the certificate's public key does not verify what the private key signs. */
-    private static boolean isKeyPair(byte[] pkcs8, PublicKey certified) {
+    /** Returns the key in {@code file}, or null unless the certificate verifies what that key signs. */
+    private static @Nullable PrivateKey keyOf(X509Certificate certificate, File file) {
+        PublicKey certified = certificate.getPublicKey();
         String algorithm = SIGNATURES.get(certified.getAlgorithm());
-        if (algorithm == null) {
-            return true;
+        Matcher pem = PKCS8.matcher(text(file));
+        if (algorithm == null || !pem.find()) {
+            return null;
         }
         try {
+            PrivateKey key = KeyFactory.getInstance(certified.getAlgorithm())
+                    .generatePrivate(
+                            new PKCS8EncodedKeySpec(Base64.getMimeDecoder().decode(pem.group(1))));
             Signature signature = Signature.getInstance(algorithm);
-            signature.initSign(
-                    KeyFactory.getInstance(certified.getAlgorithm()).generatePrivate(new PKCS8EncodedKeySpec(pkcs8)));
+            signature.initSign(key);
             byte[] signed = signature.sign();
             signature.initVerify(certified);
-            return signature.verify(signed);
-        } catch (GeneralSecurityException e) {
-            // The key has another algorithm or another size.
-            return false;
+            return signature.verify(signed) ? key : null;
+        } catch (GeneralSecurityException | IllegalArgumentException e) {
+            // The key has another algorithm or another size, or is malformed.
+            return null;
         }
     }
 }

@@ -20,6 +20,7 @@ import io.filereplication.Problem;
 import io.filereplication.cli.Said;
 import io.filereplication.config.NodeSettings;
 import io.filereplication.membership.JoinHandler;
+import io.filereplication.setup.CertificateBundle;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.tls.SecretTls;
 import io.filereplication.wire.ClusterSecrets;
@@ -103,6 +104,28 @@ class ConfiguredNodeTest {
                 .withMessageContaining(reason)
                 .withMessageNotContaining("--");
         assertThat(n1.data().resolve("raft")).doesNotExist();
+    }
+
+    @Test
+    void nodesServeChainsWithDuplicatesOrInAnotherOrder() throws Exception {
+        FileReplicationNode first = cluster.start(withChain(n1, "own own intermediate"));
+        FileReplicationNode second = cluster.start(withChain(n2, "own root intermediate other-root"));
+        await().atMost(BOUND).until(() -> first.group().fullyCaughtUp());
+
+        first.files().put(FILE, source, NONE);
+
+        assertThat(second.files().awaitLocal(FILE, BOUND)).succeedsWithin(BOUND);
+    }
+
+    private FileReplicationNode.Builder withChain(EmbeddedMember member, String names) throws IOException {
+        return member.configured(
+                List.of(n1, n2),
+                "node.tls.key",
+                CertificateBundle.KEY.toString(),
+                "node.tls.certificate",
+                CertificateBundle.write(directory, names).toString(),
+                "node.tls.trust",
+                CertificateBundle.ROOT.toString());
     }
 
     @Test

@@ -3,22 +3,29 @@ package io.filereplication.s3;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.filereplication.setup.CertificateBundle;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.net.SocketTimeoutException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.security.KeyStore;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
+import org.apache.ratis.thirdparty.io.netty.channel.Channel;
+import org.apache.ratis.thirdparty.io.netty.channel.embedded.EmbeddedChannel;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class ConnectionLimitTest extends WithEndpoint {
@@ -155,12 +162,12 @@ class ConnectionLimitTest extends WithEndpoint {
         String request = s3.call("GET", "/").text();
         try (Call.Wire signed = new Call.Wire(s3.endpoint.address())) {
             assertThat(signed.write(request).read(true).status()).isEqualTo(200);
-            try (Call.Wire idle = new Call.Wire(s3.endpoint.address())) {
-                idle.socket.setSoTimeout(10);
-                // The endpoint's threads may see the two new connections in either order.
+            try (Call.Wire idle = new Call.Wire(s3.endpoint.address());
+                    Call.Wire other = new Call.Wire(s3.endpoint.address())) {
+                // The endpoint's threads may see the new connections in any order.
                 eventually(() -> {
                     try {
-                        return send("GET", "/").status() == 200 && idle.drain() == 0;
+                        return send("GET", "/").status() == 200 && (isClosed(idle) || isClosed(other));
                     } catch (IOException e) {
                         return false;
                     }
@@ -168,6 +175,59 @@ class ConnectionLimitTest extends WithEndpoint {
             }
             assertThat(signed.write(request).read(true).status()).isEqualTo(200);
         }
+    }
+
+    private static boolean isClosed(Call.Wire wire) throws IOException {
+        wire.socket.setSoTimeout(10);
+        try {
+            return wire.drain() == 0;
+        } catch (SocketTimeoutException e) {
+            return false;
+        }
+    }
+
+    @Test
+    void asManyClientsAsTheLimitCanConnectBeforeAnyOfThemSigns() throws Exception {
+        restart(builder -> builder.setLimits(Duration.ofMinutes(5), 12, 20));
+        List<Call.Wire> burst = new ArrayList<>();
+        try {
+            while (burst.size() < 20) {
+                burst.add(new Call.Wire(s3.endpoint.address()));
+            }
+            // The last one first, so that the endpoint has accepted all of them.
+            Collections.reverse(burst);
+            for (Call.Wire wire : burst) {
+                String put = s3.call("PUT", "/sales/a").body("1").text();
+                assertThat(wire.write(put).read(true).status()).isEqualTo(200);
+            }
+        } finally {
+            for (Call.Wire wire : burst) {
+                wire.close();
+            }
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, 2048", "1024, 2048", "1500, 1572", "2048, 1024"})
+    void connectionsWithoutASignatureBorrowOnlyFreePlaces(int signedCount, int places) throws Exception {
+        ConnectionLimit limit = new ConnectionLimit(Connection.Limits.DEFAULT.connections());
+        List<Channel> signed = connect(limit, signedCount);
+        for (Channel channel : signed) {
+            limit.admit(channel);
+        }
+
+        List<Channel> unsigned = connect(limit, places + 10);
+
+        assertThat(signed).allMatch(Channel::isOpen);
+        assertThat(unsigned.subList(0, 10)).noneMatch(Channel::isOpen);
+        assertThat(unsigned.subList(10, unsigned.size())).allMatch(Channel::isOpen);
+    }
+
+    private static List<Channel> connect(ConnectionLimit limit, int count) {
+        List<Channel> channels =
+                Stream.<Channel>generate(EmbeddedChannel::new).limit(count).toList();
+        channels.forEach(limit::add);
+        return channels;
     }
 
     @Test
@@ -226,6 +286,31 @@ class ConnectionLimitTest extends WithEndpoint {
     void servesHttps(String key) throws Exception {
         Path certificate = TLS.resolve(key.contains("certificate") ? key : "certificate.pem");
         restart(builder -> builder.setTls(TLS.resolve(key), certificate));
+
+        assertServesClientThatTrusts(certificate);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"own own intermediate", "own root intermediate", "own intermediate root other-root"})
+    void servesAChainWithDuplicatesOrInAnotherOrder(String names) throws Exception {
+        Path bundle = CertificateBundle.write(directory, names);
+        restart(builder -> builder.setTls(CertificateBundle.KEY, bundle));
+
+        assertServesClientThatTrusts(CertificateBundle.ROOT);
+    }
+
+    @Test
+    void theErrorSaysIfTheCertificateOfTheKeyIsNotTheFirst() throws Exception {
+        Path bundle = CertificateBundle.write(directory, "root intermediate own");
+        S3Endpoint.Builder builder = S3Endpoint.newBuilder(s3, s3.endpoint.address(), s3.keys);
+
+        assertThatThrownBy(builder.setTls(CertificateBundle.KEY, bundle)::start)
+                .hasMessageContaining("certificate is number 3 in its file, but must be the first");
+        assertThatThrownBy(builder.setTls(TLS.resolve("key.pem"), bundle)::start)
+                .hasMessageContaining("do not belong together");
+    }
+
+    private void assertServesClientThatTrusts(Path certificate) throws Exception {
         KeyStore trusted = KeyStore.getInstance("PKCS12");
         trusted.load(null, null);
         trusted.setCertificateEntry(

@@ -75,6 +75,15 @@ class TlsFilesTest {
     }
 
     @Test
+    void theErrorSaysIfTheCertificateOfTheKeyIsNotTheFirst() throws Exception {
+        String bundle = CertificateBundle.write(directory, "intermediate own").toString();
+
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> check(CertificateBundle.KEY.toString(), bundle, CERTIFICATE))
+                .withMessageContainingAll(bundle, "as number 2", "must be the first");
+    }
+
+    @Test
     void filesOfAnotherKindAreRejectedAndTheirSettingIsNamed() throws Exception {
         String empty = Files.createFile(directory.resolve("empty.pem")).toString();
 

@@ -1,0 +1,30 @@
+package io.filereplication.setup;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+
+/**
+ * Joins certificates into one file. {@code root} has signed {@code intermediate}, which has signed {@code own} for
+ * 127.0.0.1. {@code other-root} is unrelated.
+ */
+public final class CertificateBundle {
+    private static final Path DIRECTORY =
+            Path.of("src/test/resources/tls/chain").toAbsolutePath();
+
+    /** The key of {@code own}. */
+    public static final Path KEY = DIRECTORY.resolve("key.pem");
+
+    public static final Path ROOT = DIRECTORY.resolve("root.pem");
+
+    private CertificateBundle() {}
+
+    /** Returns a new file in {@code directory}. Spaces separate the names. */
+    public static Path write(Path directory, String names) throws IOException {
+        StringBuilder text = new StringBuilder();
+        for (String name : names.split(" ", -1)) {
+            text.append(Files.readString(DIRECTORY.resolve(name + ".pem")));
+        }
+        return Files.writeString(Files.createTempFile(directory, "bundle", ".pem"), text);
+    }
+}
