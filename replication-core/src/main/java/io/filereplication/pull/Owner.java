@@ -22,6 +22,7 @@ import org.slf4j.LoggerFactory;
 final class Owner {
     private static final Logger LOG = LoggerFactory.getLogger(Owner.class);
     private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
+    private static final Duration WAKE_DELAY = Duration.ofMillis(1);
 
     private final Scheduler scheduler;
     private final NodeLog log;
@@ -29,6 +30,7 @@ final class Owner {
     private final SerialExecutor executor;
     private final ActiveThreads workers;
     private final Set<Timer> timers = new LinkedHashSet<>();
+    private boolean isWakeScheduled;
     private volatile boolean isClosed;
 
     Owner(Scheduler scheduler, NodeLog log, Runnable afterEachEvent) {
@@ -109,6 +111,14 @@ final class Owner {
     /** Posts the event after {@code delay}. An event that is cancelled never runs, even if it is already due. */
     Scheduler.Cancellable after(Duration delay, Runnable event) {
         return isClosed ? () -> {} : new Timer(delay, event);
+    }
+
+    /** Makes sure that another event follows soon, for work that waits for something brief that posts no event. */
+    void wakeSoon() {
+        if (!isWakeScheduled) {
+            isWakeScheduled = true;
+            after(WAKE_DELAY, () -> isWakeScheduled = false);
+        }
     }
 
     private final class Timer implements Scheduler.Cancellable {

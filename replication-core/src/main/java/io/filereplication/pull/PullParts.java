@@ -49,6 +49,18 @@ record PullParts(
         }
     }
 
+    /**
+     * Returns true while the manifest applies a change of several paths, during which the store publishes and removes
+     * no single file. The owner then polls, because no listener is called at the end of a log entry.
+     */
+    boolean waitsForManifest() {
+        boolean isMidChange = manifest.isMidChange();
+        if (isMidChange) {
+            owner.wakeSoon();
+        }
+        return isMidChange;
+    }
+
     /** The pause before a retry. It doubles with each step, and has jitter. */
     Duration backoff(int step) {
         return jitter.apply(new Backoff(config.initialBackoff(), config.maxBackoff()).pause(step));

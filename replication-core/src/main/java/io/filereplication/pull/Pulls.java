@@ -386,7 +386,9 @@ final class Pulls {
         }
         // Nothing is published during the log replay. A put can supply the bytes of a file that awaits repair, but the
         // file's entry may still be outdated.
-        if (life != Life.REPLAYING && !publishing.isBusy() && changes.mayPublish(!awaitingSwitch.isEmpty())) {
+        if (life != Life.REPLAYING
+                && !publishing.isBusy()
+                && changes.mayPublish(!awaitingSwitch.isEmpty() && !parts.waitsForManifest())) {
             publishing.start(this::publish);
         }
         members.startWork();
@@ -642,6 +644,8 @@ final class Pulls {
         if (outcome.result() == PullStore.Result.SUPERSEDED) {
             supersede(pull, "replaced or deleted before it was published");
             recheck(pull.path(), null);
+        } else if (outcome.result() == PullStore.Result.MID_CHANGE) {
+            become(pull, Stage.AWAITS_SWITCH, "the manifest is applying a change");
         } else if (outcome.result() == PullStore.Result.POSTPONED) {
             retrySoon(pull, "the manifest is being loaded or changed, or a program may register the path's new file");
         } else if (failure == null) {

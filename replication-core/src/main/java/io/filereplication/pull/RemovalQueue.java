@@ -48,7 +48,7 @@ final class RemovalQueue {
 
     /** Starts the worker if paths wait. {@code onRemoved} runs on the owner, for each path that has lost its file. */
     void startWork(Consumer<FilePath> onRemoved) {
-        if (!waiting.isEmpty()) {
+        if (!waiting.isEmpty() && !parts.waitsForManifest()) {
             slot.start(() -> remove(owner.call(this::take), onRemoved));
         }
     }
@@ -84,7 +84,9 @@ final class RemovalQueue {
                 postponed.add(paths.get(i));
             }
         }
-        if (!postponed.isEmpty()) {
+        if (parts.manifest().isSettled()) {
+            postponed.forEach(this::add); // they wait only for the change that the manifest is applying
+        } else if (!postponed.isEmpty()) {
             owner.after(UNSETTLED_PAUSE, () -> postponed.forEach(this::add));
         }
     }

@@ -343,7 +343,10 @@ final class Publisher {
         if (registered == null || !registered.hasContentOf(entry)) {
             return Outcome.of(applied >= entry.contentLsn().index() ? Result.SUPERSEDED : Result.POSTPONED);
         }
-        if (undoesRegistration || manifest.isMidChange() || wanted.isChanging(entry.path())) {
+        if (manifest.isMidChange()) {
+            return Outcome.of(Result.MID_CHANGE);
+        }
+        if (undoesRegistration || wanted.isChanging(entry.path())) {
             return Outcome.of(Result.POSTPONED);
         }
         try {

@@ -232,6 +232,8 @@ public interface PullStore extends StoreQueries, FileSource {
          * again.
          */
         POSTPONED,
+        /** The manifest is applying a change of several paths. Try again when it has finished. */
+        MID_CHANGE,
         FAILED,
         /**
          * The file was not tried, because the thread was interrupted or another file of its change failed. The bytes

@@ -91,7 +91,7 @@ final class FakeManifest extends MapManifest {
      * that notifies the listener.
      */
     Runnable show(List<String> puts, byte[] content, NodeId origin, List<FilePath> deletes, List<FileEntry> entries) {
-        midChange(true);
+        midChange(puts.size() + deletes.size() > 1);
         long index = appliedIndex() + 1;
         List<FileEntry> overwritten = puts.stream()
                 .map(FilePath::of)

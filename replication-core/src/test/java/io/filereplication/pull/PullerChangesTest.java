@@ -18,6 +18,8 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Readers see each change of several paths as a whole or not at all. */
 class PullerChangesTest {
@@ -68,6 +70,46 @@ class PullerChangesTest {
 
         assertThat(again).hasSize(2).allSatisfy(node::assertHere);
         node.assertNotHere(LATEST);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 30, 5_000})
+    void aPutWaitsOnlyUntilAChangeOfOtherPathsIsApplied(int changeMillis) {
+        node.fetcher.has(A, content("single"));
+        FileEntry single = node.manifest.register(MERGED, content("single"), A);
+
+        meetsAChange("publish", Duration.ofMillis(changeMillis), () -> node.assertNotHere(MERGED));
+
+        node.assertHere(single);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 30, 5_000})
+    void aRemovalWaitsOnlyUntilAChangeOfOtherPathsIsApplied(int changeMillis) {
+        change("single", List.of(MERGED));
+        node.manifest.delete(MERGED);
+
+        meetsAChange("remove", Duration.ofMillis(changeMillis), () -> node.assertStillThere(MERGED));
+
+        node.assertNotHere(MERGED);
+    }
+
+    /** Begins to apply a change just before this step of the store, and returns one millisecond after its end. */
+    private void meetsAChange(String step, Duration applying, Runnable meanwhile) {
+        node.fetcher.withheld.addAll(List.of(INDEX, LATEST));
+        List<Runnable> announcements = new ArrayList<>();
+        node.files.hook = method -> {
+            if (method.equals(step)) {
+                announcements.add(node.manifest.show(
+                        List.of(INDEX.value(), LATEST.value()), content("rows"), A, List.of(), new ArrayList<>()));
+            }
+        };
+        node.advance(applying);
+        meanwhile.run();
+        node.files.hook = method -> {};
+        assertThat(announcements).as("tries during the change").hasSize(1);
+        announcements.get(0).run();
+        node.advance(Duration.ofMillis(1));
     }
 
     /** Lets the file arrive in the middle of a switch. */
