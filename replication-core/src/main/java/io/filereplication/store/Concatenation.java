@@ -116,8 +116,7 @@ final class Concatenation implements AutoCloseable {
 
     /** Appends a part of a file whose SHA-256 is not known yet. Returns false if the part is damaged. */
     boolean appendChecked(FileEntry part, Input<RuntimeException> in, Reservation space) throws StorageException {
-        // Other members may read the file at once, and an idle concatenation must not occupy one of the few direct
-        // writers.
+        // Other members may read the file at once, and an idle file must not occupy one of the few direct writers.
         open(space).useCache();
         long start = sizeBytes;
         CRC32C crc = new CRC32C();

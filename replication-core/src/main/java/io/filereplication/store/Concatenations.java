@@ -68,13 +68,10 @@ final class Concatenations {
     private final Writeback writeback;
     private final ManifestView manifest;
     private final Scheduler scheduler;
-    /**
-     * All concatenations that have not ended, each with the name of the entry for which a pull writes it, or else with
-     * "".
-     */
+    /** All that have not ended, each with the name of the entry for which a pull writes it, or else with "". */
     private final Map<Concatenation, String> open = new ConcurrentHashMap<>();
 
-    /** Oldest first. A discarded one stays here until its file is deleted. */
+    /** The early ones that nobody has taken yet, oldest first. A discarded one stays here until its file is deleted. */
     private final List<Early> waiting = new ArrayList<>();
 
     private int workers;
@@ -186,10 +183,7 @@ final class Concatenations {
      * @return an empty list if none fits, or null if it is too early to tell
      */
     synchronized @Nullable List<Part> guessParts(FileEntry entry) {
-        FileEntry registered = manifest.get(entry.path());
-        long commitIndex = registered != null && registered.hasContentOf(entry)
-                ? registered.contentLsn().index()
-                : NEVER;
+        long commitIndex = commitIndex(entry);
         List<Early> candidates = waiting.stream()
                 .filter(early -> !early.isDiscarded && early.sizeBytes == entry.sizeBytes())
                 .filter(early -> (early.file.count() < early.parts.size() && early.deletedIndex >= commitIndex)
@@ -203,6 +197,14 @@ final class Concatenations {
                         .min(Comparator.comparingLong(early -> early.deletedIndex)))
                 .map(early -> early.parts.stream().map(Part::of).toList())
                 .orElse(candidates.isEmpty() ? List.of() : null);
+    }
+
+    /** Returns the log index that has registered this content at its path, or the largest long if none has. */
+    long commitIndex(FileEntry entry) {
+        FileEntry registered = manifest.get(entry.path());
+        return registered != null && registered.hasContentOf(entry)
+                ? registered.contentLsn().index()
+                : NEVER;
     }
 
     /** Returns the number of bytes that a running pull has concatenated for {@code entry}. */
@@ -384,15 +386,22 @@ final class Concatenations {
     }
 
     /**
-     * An early concatenation leaves as much space free as it uses, because other groups and programs cannot make it
-     * give way.
+     * The early concatenations together leave as much space free as they use, because other groups and programs cannot
+     * make them give way.
      */
     private boolean append(Early early, FileEntry part, Disk.Reader in) throws StorageException {
         try (Reservation space = reservations.reserve(part.sizeBytes())) {
-            return reservations.missing(early.file.sizeBytes() + part.sizeBytes()) <= 0
+            return reservations.missing(earlyBytes() + part.sizeBytes()) <= 0
                     && early.file.appendChecked(
                             part, (target, at) -> early.isDiscarded ? -1 : in.read(target, at), space);
         }
+    }
+
+    private synchronized long earlyBytes() {
+        return waiting.stream()
+                .filter(early -> !early.isDiscarded)
+                .mapToLong(early -> early.file.sizeBytes())
+                .sum();
     }
 
     // The end of the early concatenations that nobody takes.

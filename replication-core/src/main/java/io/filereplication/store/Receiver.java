@@ -81,7 +81,7 @@ final class Receiver {
         try {
             PartialFile file = keptCopy(entry, name);
             for (int tries = 0;
-                    file == null && tries < LOCAL_TRIES && reuse.find(entry, this::mayBeArriving);
+                    file == null && tries < LOCAL_TRIES && reuse.find(entry, part -> mayBeArriving(part, entry));
                     tries++) {
                 file = keptCopy(entry, name);
             }
@@ -99,16 +99,18 @@ final class Receiver {
     }
 
     /**
-     * Returns true if this content may arrive soon. That is the case while this node downloads the content itself, any
-     * upload whose digest is not known yet, or any hidden file. The parts of an S3 upload are hidden files, so the
-     * wanted part may be queued behind the one that is being downloaded.
+     * Returns true if this part of {@code target} may arrive soon. That is the case while this node downloads the part
+     * itself, any upload whose digest is not known yet, or any hidden file. The parts of an S3 upload are hidden files,
+     * so the wanted part may be queued behind the one that is being downloaded. Once {@code target} is committed, only
+     * files that were registered before it count, because newer ones are not queued ahead of its parts.
      */
-    private boolean mayBeArriving(Sha256 content) {
+    private boolean mayBeArriving(Sha256 part, FileEntry target) {
+        long commitIndex = parts.concatenations().commitIndex(target);
         return receiving.values().stream()
                 .map(PartialFiles.Open::entry)
-                .anyMatch(entry -> entry.sha256().equals(content)
-                        || entry.path().isHidden()
-                        || entry.sizeBytes() == Arrival.UNKNOWN_SIZE);
+                .anyMatch(entry -> entry.sha256().equals(part)
+                        || ((entry.path().isHidden() || entry.sizeBytes() == Arrival.UNKNOWN_SIZE)
+                                && parts.concatenations().commitIndex(entry) <= commitIndex));
     }
 
     /** See {@link PullStore#prefetch}. */

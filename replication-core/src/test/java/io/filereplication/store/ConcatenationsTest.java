@@ -475,6 +475,19 @@ final class ConcatenationsTest {
     }
 
     @Test
+    void allEarlyConcatenationsTogetherLeaveAsMuchSpaceFreeAsTheyUse() throws Exception {
+        start(new MemoryDisk(21L * PART_BYTES));
+        holdBackWorkers();
+        for (int upload = 0; upload < 5; upload++) {
+            uploadWithoutCrc("u" + upload, ONE, TWO);
+        }
+        releaseWorkers();
+
+        // The parts leave room for almost 11 more.
+        assertThat(copySizes()).containsExactly(2 * PART_BYTES, 2 * PART_BYTES);
+    }
+
+    @Test
     void earlyConcatenationsAndTheirWorkersAreLimited() throws Exception {
         holdBackWorkers();
         for (int upload = 0; upload <= Concatenations.MAX_EARLY; upload++) {

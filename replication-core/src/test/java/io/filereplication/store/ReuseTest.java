@@ -38,6 +38,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
@@ -795,6 +796,28 @@ final class ReuseTest {
 
         assertThat(receive(target, LARGE.length)).isFalse();
         assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - startNanos)).isEqualTo(Reuse.IDLE_PART_TIMEOUT);
+    }
+
+    /** The index of the other file is 0 if it is not registered. That of the concatenated file is 3. */
+    @ParameterizedTest
+    @CsvSource({"false, 0, true", "true, 2, true", "true, 4, false", "true, 0, false"})
+    void aCommittedConcatenationWaitsOnlyBehindOlderHiddenFiles(boolean isCommitted, long index, boolean waits)
+            throws Exception {
+        FileEntry target = holdRecipe(largeAndOther(), A, entry("missing", OTHER, 2));
+        FileEntry other = entry(Names.S3_PARTS + "other/00001", bytes("another part"), index);
+        if (isCommitted) {
+            register(target);
+        }
+        if (index > 0) {
+            fixture.manifest.register(other);
+        }
+        long startNanos = fixture.scheduler.nanoTime();
+
+        try (PartialFile arriving = store.receive(other)) {
+            assertThat(receive(target, LARGE.length)).isFalse();
+        }
+        assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - startNanos))
+                .isEqualTo(waits ? Reuse.PARTS_TIMEOUT : Reuse.IDLE_PART_TIMEOUT);
     }
 
     private static byte[] largeAndOther() {
