@@ -103,6 +103,11 @@ final class ChildNode {
         return timed("submit " + path + " " + source + " " + copies);
     }
 
+    /** Returns the p99 of puts, while other threads put groups of files: atomically, or as single puts. */
+    double besideP99Millis(String prefix, Path source, boolean isAtomic, int samples) throws IOException {
+        return Long.parseLong(process.send("beside " + prefix + " " + source + " " + isAtomic + " " + samples)) / 1e6;
+    }
+
     /** Puts one file as a client behind a link of this rate would, in parts of at most {@code partBytes}. */
     Submitted stream(String path, Path source, long partBytes, int mbit, int atOnce) throws IOException {
         return timed("stream " + path + " " + source + " " + partBytes + " " + mbit + " " + atOnce);

@@ -8,7 +8,7 @@ import java.util.stream.Stream;
 /**
  * The benchmark {@code latency}: puts files of 4 KiB on an idle cluster of three nodes. Measures the time until the put
  * returns, and the time until all other nodes have published the file. For comparison, measures a commit of a bare
- * counter. Puts alternate between a quorum of copies and one copy.
+ * counter. Puts alternate between a quorum of copies and one copy. Also measures puts beside other writers.
  */
 final class LatencyBenchmark {
     private static final int NODES = 3;
@@ -74,6 +74,11 @@ final class LatencyBenchmark {
                     loaded,
                     l -> l.commits().p99());
             report.addMeasured("puts_per_second", "puts/s", "", loaded, Loaded::putsPerSecond);
+            Runs<Beside> beside = Runs.of(3, 4, () -> besideWriters(nodes.leader(), source));
+            report.addMeasured(
+                    "put_beside_changes_over_puts_p99", "ratio", "<= 2", beside, b -> b.changes99() / b.puts99());
+            report.addMeasured("put_beside_changes_ms_p99", "ms", "", beside, Beside::changes99);
+            report.addMeasured("put_beside_puts_ms_p99", "ms", "", beside, Beside::puts99);
         }
         Workspace.delete(directory);
     }
@@ -121,6 +126,16 @@ final class LatencyBenchmark {
         }
         double putsPerSecond = (puts - before) * 1e9 / (System.nanoTime() - begun);
         return new Loaded(nodes.leader().endCommits(), putsPerSecond);
+    }
+
+    /** The p99 of a put in milliseconds, beside changes of several paths and beside single puts of as many files. */
+    private record Beside(double changes99, double puts99) {}
+
+    private Beside besideWriters(ChildNode node, Path source) throws IOException {
+        int samples = quick ? 200 : 500;
+        return new Beside(
+                node.besideP99Millis(nextPath(), source, true, samples),
+                node.besideP99Millis(nextPath(), source, false, samples));
     }
 
     private ChildNode.Submitted submit(NodeGroup nodes, Path source, int copies) throws IOException {

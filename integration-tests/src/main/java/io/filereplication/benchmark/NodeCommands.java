@@ -30,6 +30,8 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.conf.RaftProperties;
@@ -45,6 +47,8 @@ import org.jspecify.annotations.Nullable;
  *   leader                 true if this node is the leader, or false
  *   put PATH FILE ...      "ok" after all files are registered and published on this node
  *   submit PATH FILE N     puts one file with N copies: time of begin and end
+ *   beside PREFIX FILE ATOMIC N  puts N files in turn, while other threads put groups of files, as one change
+ *                                each if ATOMIC is true: p99 in nanoseconds
  *   stream PATH FILE PART MBIT N  puts one file as a client at this rate would, in parts of PART bytes,
  *                                 N at once: time of begin and end
  *   s3 HOST PORT KEYS      "ok" after an S3 endpoint without TLS listens. It ends with the process
@@ -70,6 +74,8 @@ final class NodeCommands {
     private static final int TIMEOUT_SECONDS = 300;
     private static final int PAGE = 1_000;
     private static final int PIECE_BYTES = 64 << 10;
+    private static final int OTHER_WRITERS = 4;
+    private static final int FILES_PER_GROUP = 4;
 
     private final FileReplicationNode node;
     private final PublishedFiles published;
@@ -90,6 +96,12 @@ final class NodeCommands {
             case "leader" -> Boolean.toString(isLeader());
             case "put" -> put(arguments);
             case "submit" -> submit(arguments.get(0), Path.of(arguments.get(1)), Integer.parseInt(arguments.get(2)));
+            case "beside" ->
+                beside(
+                        arguments.get(0),
+                        Path.of(arguments.get(1)),
+                        Boolean.parseBoolean(arguments.get(2)),
+                        Integer.parseInt(arguments.get(3)));
             case "stream" ->
                 stream(
                         arguments.get(0),
@@ -160,6 +172,51 @@ final class NodeCommands {
                     .commit();
         }
         return begun + " " + System.nanoTime();
+    }
+
+    private String beside(String prefix, Path source, boolean isAtomic, int samples) throws Exception {
+        ExecutorService others = Executors.newFixedThreadPool(OTHER_WRITERS);
+        List<Future<?>> writers = new ArrayList<>();
+        long[] nanos = new long[samples];
+        try {
+            for (int i = 0; i < OTHER_WRITERS; i++) {
+                String directory = prefix + "/writer-" + i;
+                writers.add(others.submit(() -> {
+                    for (int group = 0; !others.isShutdown(); group++) {
+                        putGroup(directory + "/" + group + "-", source, isAtomic);
+                    }
+                    return "ok";
+                }));
+            }
+            for (int i = 0; i < samples; i++) {
+                long begun = System.nanoTime();
+                String unused = put(List.of(prefix + "/file-" + i, source.toString()));
+                nanos[i] = System.nanoTime() - begun;
+            }
+        } finally {
+            others.shutdown();
+        }
+        for (Future<?> writer : writers) {
+            writer.get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+        }
+        return Long.toString((long) Result.quantile(nanos, 0.99));
+    }
+
+    private void putGroup(String prefix, Path source, boolean isAtomic) throws Exception {
+        List<String> paths =
+                IntStream.range(0, FILES_PER_GROUP).mapToObj(i -> prefix + i).toList();
+        if (!isAtomic) {
+            String unused = put(paths.stream()
+                    .flatMap(path -> Stream.of(path, source.toString()))
+                    .toList());
+            return;
+        }
+        try (FileChange change = node.files().change()) {
+            for (String path : paths) {
+                change.put(FilePath.of(path), source, Attributes.NONE);
+            }
+            List<FileEntry> unused = change.commit();
+        }
     }
 
     /** Makes the calls of the S3 endpoint for one PUT, or for an upload. Parts that are sent at once share the rate. */
