@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
@@ -80,9 +81,14 @@ public final class JoinHandler {
 
         /**
          * Makes the node a member with its startup role, in place of the {@code replaced} members, and returns the
-         * voters. {@code waiting} gets the progress.
+         * voters. {@code waiting} gets the progress. Fails as soon as {@code returned} names one of these members.
          */
-        List<RaftPeer> addInPlace(RaftPeer joining, List<RaftPeer> replaced, Duration timeout, Consumer<String> waiting)
+        List<RaftPeer> addInPlace(
+                RaftPeer joining,
+                List<RaftPeer> replaced,
+                Supplier<Optional<String>> returned,
+                Duration timeout,
+                Consumer<String> waiting)
                 throws IOException, InterruptedException;
     }
 
@@ -141,7 +147,8 @@ public final class JoinHandler {
             if (!replaced.isEmpty()) {
                 awaitSilence(replaced);
             }
-            List<RaftPeer> voters = group.addInPlace(requester, replaced, TIMEOUT, this::progress);
+            List<RaftPeer> voters =
+                    group.addInPlace(requester, replaced, () -> running(replaced), TIMEOUT, this::progress);
             log.info(
                     LOG,
                     "added {}{} at {}, which asked for it{}; voters: {}",
@@ -177,13 +184,9 @@ public final class JoinHandler {
     private void awaitSilence(List<RaftPeer> replaced) throws IOException, InterruptedException {
         Deadline silence = new Deadline(time, gone);
         while (true) {
-            for (RaftPeer member : replaced) {
-                Optional<String> address = group.runningAt(member);
-                if (address.isPresent()) {
-                    throw new IOException(member.getId() + " has the same name, and still runs at " + address.get()
-                            + ". Stop it if this node replaces it. Otherwise empty this node's Raft directory, and give"
-                            + " this node another name (node.peers)");
-                }
+            Optional<String> running = running(replaced);
+            if (running.isPresent()) {
+                throw new IOException(running.get());
             }
             if (silence.isOver()) {
                 return;
@@ -191,6 +194,18 @@ public final class JoinHandler {
             progress("it replaces " + ids(replaced) + " after " + gone.toSeconds() + " s without a reply from there");
             time.sleep(POLL);
         }
+    }
+
+    /** Describes one of the {@code replaced} members that replies now, if there is one. */
+    private Optional<String> running(List<RaftPeer> replaced) {
+        return replaced.stream()
+                .flatMap(member -> group
+                        .runningAt(member)
+                        .map(address -> member.getId() + " has the same name, and still runs at " + address
+                                + ". Stop it if this node replaces it. Otherwise empty this node's Raft directory, and give"
+                                + " this node another name (node.peers)")
+                        .stream())
+                .findFirst();
     }
 
     private static List<RaftPeerId> ids(List<RaftPeer> peers) {

@@ -79,8 +79,12 @@ record JoinTarget(
 
     @Override
     public List<RaftPeer> addInPlace(
-            RaftPeer outsider, List<RaftPeer> replaced, Duration timeout, Consumer<String> waiting)
+            RaftPeer outsider,
+            List<RaftPeer> replaced,
+            Supplier<Optional<String>> returned,
+            Duration timeout,
+            Consumer<String> waiting)
             throws IOException, InterruptedException {
-        return changes.get().whileWaiting(waiting).addInPlace(outsider, replaced, timeout);
+        return changes.get().whileWaiting(waiting).addInPlace(outsider, replaced, returned, timeout);
     }
 }

@@ -1,6 +1,5 @@
 package io.filereplication.plugin;
 
-import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.Problem.Code;
 import io.filereplication.ids.MemberName;
@@ -10,8 +9,11 @@ import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.membership.FilteredCopies;
 import io.filereplication.membership.GroupMembers;
+import io.filereplication.membership.VoterReports;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.setup.PeerAddresses;
+import io.filereplication.status.MemberAnswer;
+import io.filereplication.status.NodeStatus;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
@@ -23,9 +25,11 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -60,6 +64,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Step 2 does not wait for a majority, because a new member would then have to join as a listener and fetch
  * everything first.
+ *
+ * <p>Step 2 does not wait for a file that every member has denied having. It does wait for a file that a silent member
+ * may have, or whose holder cannot read it. If the change gives up a disk, a voter whose own disk fails is no copy.
  *
  * <p>A file group that {@linkplain FileReplicationPlugin.Builder#followMembers follows the application's group} takes
  * these steps by itself. It rejects a change that contradicts that group, unless the change is forced.
@@ -114,8 +121,8 @@ public final class MemberChange {
         /** The members that have this name. */
         List<RaftPeer> named(MemberName name);
 
-        /** Returns a file that this node has failed to fetch, if there is one. */
-        Optional<FilePath> failedFile();
+        /** The members that may have files: all except those whose address a node with a new disk has taken. */
+        Set<NodeId> withDisks();
 
         /** Returns true if this node knows a leader. Without a quorum there is none. */
         boolean hasLeader();
@@ -150,11 +157,8 @@ public final class MemberChange {
         /** Returns the voters that have not applied this log index and confirmed it to the leader, with the reasons. */
         Map<NodeId, String> notFollowing(long index) throws InterruptedException;
 
-        /**
-         * Returns the voters that do not have every wanted file that was registered up to this log index, with the
-         * reasons.
-         */
-        Map<NodeId, String> lacking(long index) throws InterruptedException;
+        /** Requests the status of each voter. Blocks for some seconds at most. */
+        Map<NodeId, MemberAnswer<NodeStatus>> statuses() throws InterruptedException;
 
         /** Submits the configuration {@code next} to Raft. Fails if the current members are not {@code present}. */
         void set(GroupMembers present, GroupMembers next) throws IOException, InterruptedException;
@@ -193,20 +197,25 @@ public final class MemberChange {
      * @throws IllegalArgumentException if {@code joining} has no Raft address, or an invalid address
      */
     public List<RaftPeer> add(RaftPeer joining, Duration timeout) throws MemberChangeException, InterruptedException {
-        return add(joining, members -> members.with(joining), timeout);
+        return add(joining, members -> members.with(joining), Optional::empty, timeout);
     }
 
     /**
      * Like {@link #add}, and removes the {@code replaced} members in the same step. They are silent, so no new file
      * relies on them. If they were removed afterwards, a quorum would need one more voter until then. A group of three
      * would not survive that the new member is lost, too.
+     *
+     * @param returned describes a replaced member that replies again, which ends the change. Such a member may have
+     *     acknowledged puts, and has not lost its disk
      */
-    List<RaftPeer> addInPlace(RaftPeer joining, List<RaftPeer> replaced, Duration timeout)
+    List<RaftPeer> addInPlace(
+            RaftPeer joining, List<RaftPeer> replaced, Supplier<Optional<String>> returned, Duration timeout)
             throws MemberChangeException, InterruptedException {
-        return add(joining, members -> members.withInPlace(joining, replaced), timeout);
+        return add(joining, members -> members.withInPlace(joining, replaced), returned, timeout);
     }
 
-    private List<RaftPeer> add(RaftPeer joining, UnaryOperator<GroupMembers> wanted, Duration timeout)
+    private List<RaftPeer> add(
+            RaftPeer joining, UnaryOperator<GroupMembers> wanted, Supplier<Optional<String>> returned, Duration timeout)
             throws MemberChangeException, InterruptedException {
         // The data stream address is optional.
         PeerAddresses.requireComplete(
@@ -245,7 +254,7 @@ public final class MemberChange {
                     Kind.INVALID,
                     "The listener " + name + " would replace the last voter: give it another address and name");
         }
-        return new Attempt(name + " was not made a member", deadline).change(wanted);
+        return new Attempt(name + " was not made a member", deadline, returned).change(wanted);
     }
 
     /**
@@ -265,7 +274,8 @@ public final class MemberChange {
             throw new MemberChangeException(Kind.INVALID, member + " is the last voter: add another member first");
         }
         rejectIfFollowing(followed -> followed.find(member) != null, member);
-        return new Attempt(member + " was not removed", deadline).change(members -> members.without(member));
+        return new Attempt(member + " was not removed", deadline, Optional::empty)
+                .change(members -> members.without(member));
     }
 
     private void rejectName(RaftPeerId member) throws MemberChangeException {
@@ -283,7 +293,7 @@ public final class MemberChange {
     /** Makes the change of {@code member} that the application's group has made. */
     void follow(RaftPeerId member, UnaryOperator<GroupMembers> wanted, Duration timeout)
             throws MemberChangeException, InterruptedException {
-        new Attempt(member + " was not changed", new Deadline(time, timeout)).change(wanted);
+        new Attempt(member + " was not changed", new Deadline(time, timeout), Optional::empty).change(wanted);
     }
 
     private void rejectIfFollowing(Predicate<GroupMembers> isContradicted, RaftPeerId member)
@@ -328,6 +338,8 @@ public final class MemberChange {
         private final String notDone;
 
         private final Deadline deadline;
+        /** See {@link #addInPlace}. */
+        private final Supplier<Optional<String>> returned;
         /** True if a leader may have received a request. */
         private boolean isSent;
         /** True if the deadline has ended a count of the copies. */
@@ -342,9 +354,10 @@ public final class MemberChange {
 
         private Deadline renewal = new Deadline(time, NOTICE_INTERVAL);
 
-        Attempt(String notDone, Deadline deadline) {
+        Attempt(String notDone, Deadline deadline, Supplier<Optional<String>> returned) {
             this.notDone = notDone;
             this.deadline = deadline;
+            this.returned = returned;
         }
 
         /** Changes the members until they are as wanted, and returns the voters. Every request has its own checks. */
@@ -360,6 +373,7 @@ public final class MemberChange {
                 if (!next.voters().equals(now.voters()) && !awaitSafety(now, next)) {
                     continue;
                 }
+                requireSilence();
                 // The request itself can end the leader's term.
                 isSent |= group.hasLeader();
                 try {
@@ -378,6 +392,13 @@ public final class MemberChange {
                     }
                     pauseAfter(e, now);
                 }
+            }
+        }
+
+        private void requireSilence() throws MemberChangeException {
+            Optional<String> member = returned.get();
+            if (member.isPresent()) {
+                throw failure(Kind.NOT_READY, member.get(), "", null);
             }
         }
 
@@ -474,6 +495,7 @@ public final class MemberChange {
             votersOfRound = now.voters();
             String reason = null;
             while (members().voters().equals(now.voters())) {
+                requireSilence();
                 renewNotices(now, next);
                 Optional<String> obstacle = missingCopies(now, next, index);
                 if (obstacle.isEmpty()) {
@@ -505,15 +527,21 @@ public final class MemberChange {
                 // files.
                 return Optional.empty();
             }
-            Map<NodeId, String> lacking = group.lacking(index);
+            Set<NodeId> withDisks = group.withDisks();
+            boolean givesUpDisk =
+                    now.votersNotIn(next).stream().map(RaftIds::nodeId).anyMatch(withDisks::contains);
+            VoterReports reports = VoterReports.of(group.statuses(), index, givesUpDisk, group);
+            Map<NodeId, String> lacking = reports.lacking();
             List<NodeId> behind = staying.stream().filter(lacking::containsKey).toList();
             int having = staying.size() - behind.size();
             if (having < next.neededCopies()) {
-                return Optional.of(
-                        "every file must be on " + next.neededCopies() + " of the remaining voters, but is on " + having
-                                + ". " + describe(behind, lacking) + failedFile(now, next));
+                return Optional.of("every file must be on " + next.neededCopies()
+                        + " of the remaining voters, but is on " + having + ". " + describe(behind, lacking)
+                        + reports.failedFile(behind)
+                                .map(file -> ". " + file + adviceForFile(now, next))
+                                .orElse(""));
             }
-            return new FilteredCopies(group, now, next, lacking.keySet()).obstacle(index, () -> {
+            return new FilteredCopies(group, now, next, reports).obstacle(index, () -> {
                 waiting.accept("counting the copies of each file");
                 renewNotices(now, next);
                 isCountCutShort = deadline.isOver();
@@ -521,18 +549,19 @@ public final class MemberChange {
             });
         }
 
-        /** Names a file that may be only on a leaving voter. */
-        private String failedFile(GroupMembers now, GroupMembers next) {
+        /** Says what to do about a file that no member sends. */
+        private String adviceForFile(GroupMembers now, GroupMembers next) {
             String leaving = now.votersNotIn(next).stream()
                     .map(voter -> voter.getId().toString())
                     .collect(Collectors.joining(" and "));
-            return group.failedFile()
-                    .filter(path -> !leaving.isEmpty())
-                    .map(path -> ". No member has sent " + path + ". If only " + leaving + " had it, start " + leaving
+            String ifUnreadable =
+                    ". A member that stays busy may be unable to read its copy: repair its disk, or restore"
+                            + " or delete the file";
+            return leaving.isEmpty()
+                    ? ifUnreadable
+                    : ifUnreadable + ". If only " + leaving + " had it, start " + leaving
                             + " again while the members list its old address (node.peers), or give up the file and remove "
-                            + leaving
-                            + " by force " + Hints.FORCE_REMOVAL)
-                    .orElse("");
+                            + leaving + " by force " + Hints.FORCE_REMOVAL;
         }
 
         /** Returns false if the voters have changed meanwhile. */

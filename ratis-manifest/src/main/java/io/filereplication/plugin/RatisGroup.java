@@ -2,7 +2,6 @@ package io.filereplication.plugin;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
-import io.filereplication.FileVersion;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
@@ -19,9 +18,8 @@ import io.filereplication.membership.GroupMembers;
 import io.filereplication.membership.LogIdentity;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Succession.Reason;
+import io.filereplication.membership.VoterReports;
 import io.filereplication.plugin.MemberChangeException.Kind;
-import io.filereplication.pull.PullFailure;
-import io.filereplication.pull.PullNumber;
 import io.filereplication.pull.Puller;
 import io.filereplication.setup.PeerDiscovery;
 import io.filereplication.status.Exclusions;
@@ -37,7 +35,6 @@ import io.filereplication.write.Writer;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.BitSet;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -48,7 +45,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.function.Function;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.GroupInfoReply;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -127,13 +123,8 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     @Override
-    public Optional<FilePath> failedFile() {
-        Set<FileVersion> lost = new HashSet<>(puller.unavailable(Integer.MAX_VALUE));
-        return puller.failures(lost.size() + 1).stream()
-                .map(PullFailure::version)
-                .filter(version -> !lost.contains(version))
-                .map(FileVersion::path)
-                .findFirst();
+    public Set<NodeId> withDisks() {
+        return membership.withDisks();
     }
 
     @Override
@@ -239,7 +230,8 @@ final class RatisGroup implements MemberChange.Group {
     public Map<NodeId, String> notFollowing(long index) throws InterruptedException {
         Map<NodeId, Long> confirmed = context.commitIndexes();
         NodeStatus own = allMembers.here();
-        return objections(member -> whyNotFollowing(member, own, confirmed.getOrDefault(member.id(), -1L), index));
+        return VoterReports.objections(
+                statuses(), member -> whyNotFollowing(member, own, confirmed.getOrDefault(member.id(), -1L), index));
     }
 
     /**
@@ -264,42 +256,28 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     @Override
-    public Map<NodeId, String> lacking(long index) throws InterruptedException {
-        return objections(member -> member.hasEveryFileUpTo(index)
-                ? Optional.empty()
-                : Optional.of(member.statistic(PullNumber.MISSING.documentedName())
-                        + " files are missing there, or it is behind"));
-    }
-
-    /** Returns the voters that are silent, have another history, or have a status to which {@code check} objects. */
-    private Map<NodeId, String> objections(Function<NodeStatus, Optional<String>> check) throws InterruptedException {
-        Map<NodeId, String> objections = new TreeMap<>();
+    public Map<NodeId, MemberAnswer<NodeStatus>> statuses() throws InterruptedException {
         try {
-            voters.nodes(MEMBER_TIMEOUT).get().forEach((member, result) -> {
-                if (histories.isOther(member)) {
-                    objections.put(member, "it belongs to another history of the group");
-                } else if (result instanceof MemberAnswer.Silent<NodeStatus> silent) {
-                    objections.put(member, "it does not answer (" + silent.reason() + ")");
-                } else if (result instanceof MemberAnswer.Answered<NodeStatus> answered) {
-                    check.apply(answered.said()).ifPresent(reason -> objections.put(member, reason));
-                }
-            });
+            Map<NodeId, MemberAnswer<NodeStatus>> replies =
+                    new TreeMap<>(voters.nodes(MEMBER_TIMEOUT).get());
+            replies.replaceAll((voter, reply) -> histories.isOther(voter)
+                    ? new MemberAnswer.Silent<>("it belongs to another history of the group")
+                    : reply);
+            return replies;
         } catch (ExecutionException e) {
             throw new IllegalStateException("This never fails", e);
         }
-        return objections;
     }
 
-    /** Leaves out the files that no member has, because no change can harm them. */
     @Override
-    public List<FilePath> paths(long index, @Nullable FilePath after) {
-        Set<FileVersion> lost = new HashSet<>(puller.unavailable(Integer.MAX_VALUE));
+    public List<FilePath> paths(long index, @Nullable FilePath after, boolean omitsLost) {
         List<FileEntry> page = manifest.page(after, Exclusions.MAX_PATHS);
         while (!page.isEmpty()) {
-            List<FilePath> paths = page.stream()
-                    .filter(entry -> entry.contentLsn().index() <= index && !lost.contains(entry.version()))
-                    .map(FileEntry::path)
-                    .toList();
+            List<FilePath> paths = (omitsLost ? puller.withoutLost(page) : page)
+                    .stream()
+                            .filter(entry -> entry.contentLsn().index() <= index)
+                            .map(FileEntry::path)
+                            .toList();
             if (!paths.isEmpty()) {
                 return paths;
             }

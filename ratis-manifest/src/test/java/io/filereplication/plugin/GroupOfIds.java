@@ -8,7 +8,6 @@ import io.filereplication.membership.GroupMembers;
 import io.filereplication.time.Scheduler;
 import java.util.BitSet;
 import java.util.List;
-import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import org.apache.ratis.protocol.RaftPeer;
@@ -35,8 +34,8 @@ public abstract class GroupOfIds implements MemberChange.Group {
     }
 
     @Override
-    public Optional<FilePath> failedFile() {
-        return Optional.empty();
+    public Set<NodeId> withDisks() {
+        return ids();
     }
 
     @Override
@@ -70,7 +69,7 @@ public abstract class GroupOfIds implements MemberChange.Group {
     }
 
     @Override
-    public final List<FilePath> paths(long index, @Nullable FilePath after) {
+    public final List<FilePath> paths(long index, @Nullable FilePath after, boolean omitsLost) {
         throw new AssertionError("No member has a filter");
     }
 

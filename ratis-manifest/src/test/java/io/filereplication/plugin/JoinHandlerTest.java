@@ -15,6 +15,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
@@ -55,9 +56,13 @@ final class JoinHandlerTest {
 
         @Override
         public List<RaftPeer> addInPlace(
-                RaftPeer joining, List<RaftPeer> replaced, Duration timeout, Consumer<String> waiting)
+                RaftPeer joining,
+                List<RaftPeer> replaced,
+                Supplier<Optional<String>> returned,
+                Duration timeout,
+                Consumer<String> waiting)
                 throws IOException, InterruptedException {
-            return new MemberChange(group, time).whileWaiting(waiting).addInPlace(joining, replaced, timeout);
+            return new MemberChange(group, time).whileWaiting(waiting).addInPlace(joining, replaced, returned, timeout);
         }
     }
 
@@ -110,6 +115,31 @@ final class JoinHandlerTest {
 
         assertThat(handle(asN3("n3-k4xwz", "second")).state())
                 .contains("n3 has the same name, and still runs at n3:6001");
+        assertThat(voters()).containsExactly("n1", "n2", "n3");
+    }
+
+    @Test
+    void aMemberThatReturnsWhileItsReplacementWaitsForFilesKeepsItsPlace() {
+        group.lacking.put(NodeId.of("n2"), 0L);
+        time.schedule(JoinHandler.GONE.plusSeconds(5), () -> othersReply = true);
+        time.schedule(JoinHandler.GONE.plusSeconds(10), () -> othersReply = false);
+        time.schedule(JoinHandler.GONE.plusSeconds(15), group.lacking::clear);
+
+        assertThat(handle(asN3("n3-k4xwz", "second")).state())
+                .contains("n3 has the same name, and still runs at n3:6001");
+        assertThat(voters()).containsExactly("n1", "n2", "n3");
+    }
+
+    @Test
+    void aMemberThatReturnsDuringTheLastCheckKeepsItsPlace() {
+        group.stopped.put(NodeId.of("n1"), 0L);
+        group.stopped.put(NodeId.of("n2"), 0L);
+        time.schedule(JoinHandler.GONE.plusSeconds(2), () -> {
+            othersReply = true;
+            group.stopped.clear();
+        });
+
+        assertThat(handle(asN3("n3-k4xwz", "second")).state()).contains("n3 has the same name");
         assertThat(voters()).containsExactly("n1", "n2", "n3");
     }
 

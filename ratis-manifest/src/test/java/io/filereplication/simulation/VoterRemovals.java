@@ -7,6 +7,8 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.plugin.GroupOfIds;
+import io.filereplication.status.MemberAnswer;
+import io.filereplication.status.NodeStatus;
 import io.filereplication.status.RemovalNotice;
 import java.io.IOException;
 import java.time.Duration;
@@ -217,8 +219,31 @@ final class VoterRemovals {
         }
 
         @Override
-        public Map<NodeId, String> lacking(long index) {
-            return behind(life -> life.puller().caughtUpIndex() < index);
+        public Map<NodeId, MemberAnswer<NodeStatus>> statuses() {
+            Map<NodeId, MemberAnswer<NodeStatus>> replies = new TreeMap<>();
+            for (var node : world.nodes()) {
+                long index = node.life().puller().caughtUpIndex();
+                replies.put(
+                        node.id(),
+                        new MemberAnswer.Answered<>(new NodeStatus(
+                                node.id(),
+                                NodeStatus.Role.FOLLOWER,
+                                null,
+                                1,
+                                index,
+                                index,
+                                0,
+                                0,
+                                true,
+                                true,
+                                index,
+                                List.of(),
+                                List.of(),
+                                List.of(),
+                                node.life().puller().stats().toMap())));
+            }
+            kernel.pause(world.network().latency());
+            return replies;
         }
 
         /** The files have been checked by now, so this is the worst moment for a pause or a restart. */

@@ -186,6 +186,25 @@ class StatusMessagesTest {
         assertThat(caughtUpExceptFor(Map.of()).hasEveryFileUpTo(9)).isFalse();
     }
 
+    /** Such a member may be scanning for the files that did not fit into its queue. */
+    @Test
+    void anOlderBuildThatIsBehindWithoutAMissingFileLacksFiles() {
+        assertThat(caughtUpExceptFor(Map.of("missing", 0L, "unavailable", 0L, "catch_up_deferred", 0L))
+                        .hasEveryFileUpTo(9))
+                .isFalse();
+    }
+
+    @Test
+    void theIndexOfThePullerOverridesItsCounters() {
+        Map<String, Long> numbers = new HashMap<>(Map.of("missing", 2L, "unavailable", 2L, "catch_up_deferred", 0L));
+        numbers.put("available_index", -1L);
+        assertThat(caughtUpExceptFor(numbers).hasEveryFileUpTo(9)).isFalse();
+
+        NodeStatus status = caughtUpExceptFor(Map.of("available_index", 8L));
+        assertThat(status.hasEveryFileUpTo(8)).isTrue();
+        assertThat(status.hasEveryFileUpTo(9)).isFalse();
+    }
+
     private static NodeStatus caughtUpExceptFor(Map<String, Long> numbers) {
         NodeStatus status = new NodeStatus(
                 NodeId.of("n2"),

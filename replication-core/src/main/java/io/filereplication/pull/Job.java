@@ -30,6 +30,8 @@ record Job(Purpose purpose, List<Item> items) {
      * @param progress the worker adds to it for a hold; see {@link Hold#progress}
      * @param inline the bytes of the file, if its hold request has carried them
      * @param isCancelled set when the pull ends. The worker then deletes the partial file
+     * @param mayExist set by the worker at the first sign of a copy: a reply that is no denial, or a file on this disk
+     *     that it cannot read. A transfer can take hours, so this does not wait for the result
      */
     record Item(
             FileEntry entry,
@@ -38,7 +40,8 @@ record Job(Purpose purpose, List<Item> items) {
             Findings findings,
             AtomicLong progress,
             @Nullable ByteBuffer inline,
-            AtomicBoolean isCancelled) {
+            AtomicBoolean isCancelled,
+            AtomicBoolean mayExist) {
         Item(
                 FileEntry entry,
                 Occasion occasion,
@@ -46,7 +49,7 @@ record Job(Purpose purpose, List<Item> items) {
                 Findings findings,
                 AtomicLong progress,
                 @Nullable ByteBuffer inline) {
-            this(entry, occasion, queuedAtNanos, findings, progress, inline, new AtomicBoolean());
+            this(entry, occasion, queuedAtNanos, findings, progress, inline, new AtomicBoolean(), new AtomicBoolean());
         }
     }
 
@@ -56,7 +59,8 @@ record Job(Purpose purpose, List<Item> items) {
      * @param sentBadBytes peers that sent bad bytes of this version. They are tried last
      * @param withoutFile peers whose last response was that they do not have the file
      * @param unreachable peers that the last attempt could not reach, if it has tried all peers
-     * @param isUnavailable true if every other member is among {@code withoutFile}
+     * @param isUnavailable true if every other member is among {@code withoutFile}. The replies may be old, so this is
+     *     for readiness and display, and a change of members uses {@link LostFiles}
      * @param fromPeer true if a peer sent some of the bytes
      * @param skipsPath true if the file at the path has other content or could not be read, so that the next try
      *     fetches from the peers. The try after that checks the path again: the disk may have recovered, or an operator
@@ -108,6 +112,7 @@ record Job(Purpose purpose, List<Item> items) {
      * @param reason for logs and the status
      * @param startsAt the peer to try first next time, if the verdict is {@link Verdict#OTHER_PEER}; otherwise null
      * @param promise the response to a hold request, if the worker has promised the file
+     * @param lostAmong the members, if this attempt has found that none of them has the file; otherwise empty
      */
     record Result(
             Item item,
@@ -115,13 +120,14 @@ record Job(Purpose purpose, List<Item> items) {
             String reason,
             Findings findings,
             @Nullable NodeId startsAt,
-            @Nullable HoldAnswer promise) {
+            @Nullable HoldAnswer promise,
+            Set<NodeId> lostAmong) {
         Result(Item item, Verdict verdict, String reason) {
-            this(item, verdict, reason, item.findings(), null, null);
+            this(item, verdict, reason, item.findings(), null, null, Set.of());
         }
 
         Result withPromise(@Nullable HoldAnswer response) {
-            return new Result(item, verdict, reason, findings, startsAt, response);
+            return new Result(item, verdict, reason, findings, startsAt, response, lostAmong);
         }
     }
 }

@@ -27,22 +27,22 @@ final class MemberWatch {
 
     private final PullParts parts;
     private final Membership membership;
-    private final Runnable retryAll;
+    private final Runnable onOtherMembers;
     private final BooleanSupplier arePullsWaiting;
     private final Owner.Slot slot;
 
     private Check next = Check.NONE;
     private Set<NodeId> known = Set.of();
 
-    MemberWatch(PullParts parts, Runnable retryAll, BooleanSupplier arePullsWaiting) {
+    MemberWatch(PullParts parts, Runnable onOtherMembers, BooleanSupplier arePullsWaiting) {
         this.parts = parts;
         this.membership = parts.peers().membership();
-        this.retryAll = retryAll;
+        this.onOtherMembers = onOtherMembers;
         this.arePullsWaiting = arePullsWaiting;
         this.slot = parts.owner().newSlot();
     }
 
-    /** The current members; empty if they are unknown. On a worker. */
+    /** The current members; empty if they are unknown. Never on the owner. */
     Set<NodeId> read() {
         try {
             return Set.copyOf(membership.members());
@@ -83,7 +83,7 @@ final class MemberWatch {
         if (hasChanged || !members.equals(known)) {
             known = members;
             parts.counters().forgetAllBut(members);
-            retryAll.run();
+            onOtherMembers.run();
         } else {
             pollSoon();
         }

@@ -175,6 +175,11 @@ final class Pull {
         return findings.isUnavailable() || (!findings.withoutFile().isEmpty() && failures.attempts() >= maxAttempts);
     }
 
+    /** Returns true if the running attempt has had a sign that a copy exists. */
+    boolean mayExist() {
+        return state instanceof Running running && running.item().mayExist().get();
+    }
+
     /** Returns true if the pull has used up its normal attempts, and waits for a retry. */
     boolean hasFailed(int maxAttempts) {
         return state instanceof AwaitsRetry && failures.attempts() >= maxAttempts;

@@ -29,6 +29,7 @@ import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -52,6 +53,8 @@ final class PullAttempt {
     private final Route route;
     private final Job.Item item;
     private final FileEntry entry;
+    /** The members before the first request. One that leaves meanwhile may pass the file to one that has denied it. */
+    private final Set<NodeId> membersAtStart;
     /** The peers to try, in order. Those that have sent corrupt bytes of this version come last. */
     private List<NodeId> peers;
     /** The failure of each peer that was tried. */
@@ -62,6 +65,11 @@ final class PullAttempt {
     private final Set<NodeId> withoutFile;
     private final Set<NodeId> unreachable = new HashSet<>();
     private boolean fromPeer;
+
+    /** True if the file at the path could not be hashed, and so may be intact. */
+    private boolean hasUnreadableCopy;
+    /** True if this attempt has checked this node's disk, and has tried all peers. */
+    private boolean hasTriedAll;
 
     private int peerIndex;
     /** True if the last request went to a relay that has not started to receive the file. */
@@ -78,11 +86,12 @@ final class PullAttempt {
     private @Nullable Verdict verdict;
     private String reason = "not begun";
 
-    PullAttempt(PullParts parts, Job.Item item, Route route) {
+    PullAttempt(PullParts parts, Job.Item item, Route route, Set<NodeId> membersAtStart) {
         this.parts = parts;
         this.route = route;
         this.item = item;
         this.entry = item.entry();
+        this.membersAtStart = membersAtStart;
         this.sentBadBytes = new HashSet<>(item.findings().sentBadBytes());
         this.withoutFile = new HashSet<>(item.findings().withoutFile());
         this.fromPeer = item.findings().fromPeer();
@@ -106,6 +115,9 @@ final class PullAttempt {
             } else if (presence == PullStore.Presence.UNKNOWN
                     && !item.findings().skipsPath()) {
                 end(Verdict.UNKNOWN_CONTENT, "the content of the file at its path is unknown");
+            } else if (presence == PullStore.Presence.UNKNOWN) {
+                hasUnreadableCopy = true;
+                item.mayExist().set(true);
             }
         } catch (StorageException e) {
             diskFailed(e);
@@ -299,6 +311,7 @@ final class PullAttempt {
     }
 
     private void count(NodeId sender, long bytes) {
+        item.mayExist().set(true);
         parts.counters().bytesFrom(sender, bytes);
         if (!PullQueue.isSmall(entry)) {
             parts.counters().transferring(entry, sender, file().partial().length());
@@ -326,6 +339,9 @@ final class PullAttempt {
     private void handleOutcome(NodeId peer, long offset, FetchOutcome outcome, boolean hasBetterSource)
             throws InterruptedException {
         awaitsRelay = false;
+        if (suggestsCopy(outcome)) {
+            item.mayExist().set(true);
+        }
         if (outcome.receivedBytes() > 0) {
             fromPeer = true;
             parts.counters().resumed(offset);
@@ -355,6 +371,17 @@ final class PullAttempt {
         } else {
             onChecksumMismatch(sender(peer), "the checksum of the whole file is wrong");
         }
+    }
+
+    /** Returns false for a denial, and if the peer has not replied to the request. */
+    private static boolean suggestsCopy(FetchOutcome outcome) {
+        if (outcome.receivedBytes() > 0 || !(outcome instanceof FetchOutcome.Failed failure)) {
+            return true;
+        }
+        return switch (failure.reason().kind()) {
+            case BUSY, BAD_OFFSET, CHECKSUM_MISMATCH -> true;
+            case FILE_NOT_ON_PEER, UNREACHABLE, AUTHENTICATION, UNSUPPORTED_VERSION, CANCELLED -> false;
+        };
     }
 
     /** Returns true if the fetch has not really failed: there is a better source, or the relay has not begun yet. */
@@ -414,6 +441,7 @@ final class PullAttempt {
     // Step 3: decide the result of the attempt.
 
     private void endWithoutPeers() {
+        hasTriedAll = true;
         peerFailures.forEach((peer, kind) -> {
             if (kind == FetchException.Kind.UNREACHABLE) {
                 unreachable.add(peer);
@@ -425,7 +453,8 @@ final class PullAttempt {
         if (peerFailures.containsValue(FetchException.Kind.BUSY)) {
             end(Verdict.BUSY, "peers were busy or behind (" + summary + ")");
         } else if (!peers.isEmpty()) {
-            end(Verdict.FAILED, "no peer sent the file (" + summary + ")");
+            String own = hasUnreadableCopy ? "this node cannot read its copy, and " : "";
+            end(Verdict.FAILED, own + "no peer sent the file (" + summary + ")");
         } else {
             parts.counters().add(PullNumber.PEER_LOOKUP_FAILURE);
             end(
@@ -475,12 +504,11 @@ final class PullAttempt {
         }
     }
 
-    /** The result of an attempt that has ended. {@code members} is called only if a peer lacks the file. */
+    /** The result of an attempt that has ended. {@code members} is called only if the file is still missing. */
     Job.Result result(Supplier<Set<NodeId>> members) {
         Set<NodeId> all = withoutFile.isEmpty() || item.occasion() == Occasion.HOLD ? Set.of() : members.get();
-        NodeId self = parts.config().selfNodeId();
         boolean isUnavailable =
-                !all.isEmpty() && all.stream().allMatch(member -> withoutFile.contains(member) || member.equals(self));
+                !all.isEmpty() && !hasUnreadableCopy && others(all).allMatch(withoutFile::contains);
         Job.Findings findings = new Job.Findings(
                 Set.copyOf(sentBadBytes),
                 Set.copyOf(withoutFile),
@@ -488,7 +516,18 @@ final class PullAttempt {
                 isUnavailable,
                 fromPeer,
                 item.findings().skipsPath());
-        return new Job.Result(item, Objects.requireNonNull(verdict, "not ended"), reason, findings, null, null);
+        boolean isLost = hasTriedAll
+                && !item.mayExist().get()
+                && others(membersAtStart)
+                        .allMatch(peer -> peerFailures.get(peer) == FetchException.Kind.FILE_NOT_ON_PEER)
+                && membersAtStart.equals(members.get());
+        Set<NodeId> lostAmong = isLost ? membersAtStart : Set.of();
+        return new Job.Result(
+                item, Objects.requireNonNull(verdict, "not ended"), reason, findings, null, null, lostAmong);
+    }
+
+    private Stream<NodeId> others(Set<NodeId> members) {
+        return members.stream().filter(member -> !member.equals(parts.config().selfNodeId()));
     }
 
     /** Closes the partial file. Its bytes stay for the next attempt, unless the pull has ended. Idempotent. */

@@ -80,7 +80,9 @@ public enum PullNumber {
     CATCH_UP_IN_FLIGHT(false, "Queued and running pulls that readiness waits for", ""),
     CATCH_UP_FAILED(false, "Failed pulls that readiness waits for", ""),
     CATCH_UP_DEFERRED(
-            false, "Missing files dropped from the queue since the latest scan started; the next scan finds them", "");
+            false, "Missing files dropped from the queue since the latest scan started; the next scan finds them", ""),
+    AVAILABLE_INDEX(
+            false, "Log index up to which this node has every wanted file that any member has, -1 if unknown", "");
 
     private final boolean onlyGrows;
     private final String meaning;

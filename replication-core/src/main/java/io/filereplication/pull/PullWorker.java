@@ -114,9 +114,10 @@ final class PullWorker {
     private List<PullAttempt> attemptsAtOnePeer(List<Item> items, List<Route> routes) {
         List<PullAttempt> attempts = new ArrayList<>(items.size());
         Deque<Result> others = new ArrayDeque<>();
+        Set<NodeId> membersAtStart = members.get();
         for (int i = 0; i < items.size(); i++) {
             Item item = items.get(i);
-            PullAttempt attempt = new PullAttempt(parts, item, routes.get(i));
+            PullAttempt attempt = new PullAttempt(parts, item, routes.get(i), membersAtStart);
             if (attempts.isEmpty()
                     || Objects.equals(attempt.peer(), attempts.get(0).peer())) {
                 attempts.add(attempt);
@@ -124,7 +125,13 @@ final class PullWorker {
             } else {
                 // Each file is put back at the head of the queue, so reporting them in reverse preserves their order.
                 others.addFirst(new Result(
-                        item, Verdict.OTHER_PEER, "starts at another peer", item.findings(), attempt.peer(), null));
+                        item,
+                        Verdict.OTHER_PEER,
+                        "starts at another peer",
+                        item.findings(),
+                        attempt.peer(),
+                        null,
+                        Set.of()));
             }
         }
         report(List.copyOf(others));
@@ -172,7 +179,7 @@ final class PullWorker {
                         .toList())
                 .iterator();
         return items.stream()
-                .map(item -> new PullAttempt(parts, item, routes.next()))
+                .map(item -> new PullAttempt(parts, item, routes.next(), Set.of()))
                 .toList();
     }
 

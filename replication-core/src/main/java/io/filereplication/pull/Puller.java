@@ -365,7 +365,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     private void compare() {
         changes.compare();
-        readiness.postSnapshot(scans::restart);
+        readiness.postSnapshot(() -> {
+            pulls.endVerdicts(); // a snapshot sends no event for a file that was deleted or put again
+            scans.restart();
+        });
         owner.work(() -> parts.waiters().paths().forEach(this::endOutdatedPuts));
     }
 
@@ -627,12 +630,29 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     /** The current statistics. */
     public PullerStats stats() {
+        // The index is read first, so that the members include each change of the members up to that index.
+        long applied = manifest.appliedIndex();
+        Set<NodeId> members = membersForVerdicts();
         return owner.read(() -> parts.counters().stats(numbers -> {
             pulls.all().forEach(pull -> parts.counters().addGauges(pull, numbers));
             numbers.put(PullNumber.PAUSED, pulls.isPaused() ? 1L : 0L);
+            numbers.put(PullNumber.AVAILABLE_INDEX, Math.min(applied, pulls.availableIndex(members)));
             readiness.addTo(numbers);
             scan.addTo(numbers);
         }));
+    }
+
+    /** Returns {@code entries} without the files that no member has, by the verdict of {@link LostFiles}. */
+    @Internal
+    public List<FileEntry> withoutLost(List<FileEntry> entries) {
+        Set<NodeId> members = membersForVerdicts();
+        return owner.read(() ->
+                entries.stream().filter(entry -> !pulls.isLost(entry, members)).toList());
+    }
+
+    /** The owner hears of new members only after a delay, so each use of a verdict compares them. */
+    private Set<NodeId> membersForVerdicts() {
+        return pulls.lost.isEmpty() ? Set.of() : pulls.members.read();
     }
 
     /**
@@ -657,9 +677,13 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         return parts.counters().transfers(limit);
     }
 
-    /** Up to {@code limit} missing files whose last attempt failed, oldest first. */
+    /**
+     * Up to {@code limit} missing files whose last attempt failed, oldest first. Files that no member has come last.
+     */
     public List<PullFailure> failures(int limit) {
-        return owner.read(() -> pulls.all()
+        return owner.read(() -> Stream.concat(
+                        pulls.all().filter(pull -> !pulls.lost.contains(pull.entry)),
+                        pulls.all().filter(pull -> pulls.lost.contains(pull.entry)))
                 .map(pull -> pull.failure(parts.nanoTime()))
                 .filter(Objects::nonNull)
                 .limit(limit)

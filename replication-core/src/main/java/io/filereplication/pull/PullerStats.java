@@ -48,7 +48,7 @@ public record PullerStats(Map<PullNumber, Long> numbers, Map<NodeId, PeerPullSta
      * pulled, published_local, pulled_bytes, failed, deferred, checksum_mismatch, peer_lookup_failure,
      * file_not_on_peer, unreachable, bad_offset_server, auth_failure, storage_failure, resumed, resumed_bytes,
      * rerouted, catch_up_started_at, catch_up_completed_at, catch_up_scans, catch_up_entries_scanned,
-     * catch_up_enqueued, catch_up_skipped, catch_up_in_flight, catch_up_failed, catch_up_deferred
+     * catch_up_enqueued, catch_up_skipped, catch_up_in_flight, catch_up_failed, catch_up_deferred, available_index
      * }</pre>
      */
     public Map<String, Long> toMap() {

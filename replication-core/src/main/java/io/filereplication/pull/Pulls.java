@@ -3,6 +3,7 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
+import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.pull.Job.Purpose;
 import io.filereplication.pull.Job.Verdict;
@@ -95,7 +96,7 @@ final class Pulls {
     private final Readiness readiness;
     private final RemovalQueue removals;
     private final ScanSchedule scans;
-    private final MemberWatch members;
+    final MemberWatch members;
     private final PeerWatch peers;
     final Prefetches prefetches;
     private final PullWorker worker;
@@ -111,6 +112,8 @@ final class Pulls {
     private final PullQueue queue;
     private final Set<Pull> awaitingRetry = new LinkedHashSet<>();
     private final Set<Pull> awaitingSwitch = new LinkedHashSet<>();
+
+    final LostFiles lost = new LostFiles();
 
     /** The versions whose pulls {@linkplain Pull#hasBegun have begun}. The apply thread reads this. */
     private final Set<Lsn> begun = ConcurrentHashMap.newKeySet();
@@ -149,7 +152,7 @@ final class Pulls {
         this.readiness = readiness;
         this.removals = removals;
         this.scans = scans;
-        this.members = new MemberWatch(parts, this::retryAll, () -> !awaitingRetry.isEmpty());
+        this.members = new MemberWatch(parts, this::onOtherMembers, () -> !awaitingRetry.isEmpty());
         this.peers = new PeerWatch(parts, awaitingRetry, pull -> endPause(pull, "a peer responds again"));
         this.prefetches = new Prefetches(parts, this::isStopped, this::pullsFromOrigin);
         this.worker = new PullWorker(
@@ -285,7 +288,7 @@ final class Pulls {
         }
         counters.add(PullNumber.DEFERRED);
         if (occasion != Occasion.DOUBT) {
-            readiness.deferred(entry.contentLsn(), occasion == Occasion.SCAN);
+            readiness.deferred(entry.contentLsn(), occasion == Occasion.SCAN, lost.contains(entry));
         }
         scans.soon(occasion == Occasion.DOUBT);
     }
@@ -510,6 +513,7 @@ final class Pulls {
         Running running = (Running) pull.state;
         Hold hold = running.hold();
         String reason = result.reason();
+        updateVerdict(pull, running, result.lostAmong());
         if (hold != null) {
             hold.ended.complete(new Hold.Outcome(result.verdict(), result.promise()));
             afterHold(pull, reason);
@@ -545,7 +549,12 @@ final class Pulls {
                     skip(pull.entry);
                 }
             }
-            case BUSY -> retrySoon(pull, reason);
+            case BUSY -> {
+                retrySoon(pull, reason);
+                if (pull.failures.uncounted() > config.attempts()) {
+                    skip(pull.entry); // a holder stays busy for as long as it cannot read its copy
+                }
+            }
             case NO_PEER -> {
                 retrySoon(pull, reason);
                 members.pollSoon();
@@ -554,6 +563,30 @@ final class Pulls {
         }
         if (pull.state instanceof AwaitsRetry && running.retriesOfAll() != retriesOfAll) {
             endPause(pull, "the peers or the disk space may have changed during its attempt");
+        }
+    }
+
+    /** Records what an attempt has shown about the copies of the file. */
+    private void updateVerdict(Pull pull, Running attempt, Set<NodeId> lostAmong) {
+        if (pull.mayExist()) {
+            lost.remove(pull.entry);
+        } else if (!lostAmong.isEmpty() && attempt.retriesOfAll() == retriesOfAll) {
+            FileEntry registered = parts.manifest().get(pull.path());
+            if (!lost.holdsFor(lostAmong)) {
+                endVerdicts();
+            }
+            if (registered != null && pull.isOf(registered)) {
+                lost.add(registered, lostAmong);
+            }
+        }
+    }
+
+    /** Ends all verdicts, and lets a scan find the deferred files for new ones. */
+    void endVerdicts() {
+        if (!lost.isEmpty()) {
+            lost.clear();
+            readiness.verdictsEnded();
+            scans.soon(false);
         }
     }
 
@@ -586,6 +619,7 @@ final class Pulls {
     }
 
     private void onKept(Pull pull) {
+        lost.remove(pull.entry);
         if (changes.awaits(pull.entry)) {
             become(pull, Stage.AWAITS_CHANGE, "its change has other files");
             changes.arrived(pull.entry);
@@ -732,6 +766,7 @@ final class Pulls {
     }
 
     private void onArrived(FileEntry entry) {
+        lost.remove(entry);
         changes.arrived(entry);
         parts.waiters().arrived(entry);
         recheck(entry.path(), entry);
@@ -820,7 +855,7 @@ final class Pulls {
     private void awaitRetry(Pull pull, Duration pause) {
         if (awaitingRetry.size() >= config.waitingSize()) {
             counters.add(PullNumber.DEFERRED);
-            readiness.deferred(pull.entry.contentLsn(), pull.isFoundByScan());
+            readiness.deferred(pull.entry.contentLsn(), pull.isFoundByScan(), lost.contains(pull.entry));
             scans.later();
             end(pull, "too many pulls wait: the next scan finds the file");
             return;
@@ -862,6 +897,11 @@ final class Pulls {
         members.onChanged();
     }
 
+    private void onOtherMembers() {
+        endVerdicts();
+        retryAll();
+    }
+
     // Step 6: the file is no longer needed.
 
     /**
@@ -873,6 +913,7 @@ final class Pulls {
     FileEntry endOutdated(FilePath path) {
         FileEntry registered = parts.manifest().get(path);
         FileEntry wanted = registered != null && parts.selection().wants(registered) ? registered : null;
+        boolean wasLost = lost.removeIfRewritten(path, registered);
 
         for (Pull pull : pullsOf(path)) {
             if (pull.hasVersion() && !isNeeded(pull.entry, wanted)) {
@@ -881,6 +922,8 @@ final class Pulls {
                 if (pull.missing != null && wanted != null && !files.isPublished(wanted)) {
                     startSuccessor(pull, pull.missing, last, wanted);
                 }
+            } else if (wasLost && pull.state instanceof AwaitsRetry) {
+                endPause(pull, "its path was written again");
             }
         }
         return wanted;
@@ -1032,6 +1075,26 @@ final class Pulls {
     /** Returns true if this version is to be finished although a newer one replaces it. On any thread. */
     boolean hasBegun(FileEntry entry) {
         return begun.contains(entry.contentLsn());
+    }
+
+    /** Returns true if none of the {@code current} members has the file of {@code entry}. */
+    boolean isLost(FileEntry entry, Set<NodeId> current) {
+        return lost.contains(entry)
+                && lost.holdsFor(current)
+                && pullsOf(entry.path()).stream().noneMatch(Pull::mayExist);
+    }
+
+    /**
+     * See {@link PullNumber#AVAILABLE_INDEX}. A kept file that waits for its change counts as here, because the change
+     * may have a lost file.
+     */
+    long availableIndex(Set<NodeId> current) {
+        long first = all().filter(pull -> pull.missing != null && pull.state != Stage.AWAITS_CHANGE)
+                .filter(pull -> !isLost(pull.entry, current))
+                .mapToLong(pull -> pull.entry.contentLsn().index())
+                .min()
+                .orElse(Long.MAX_VALUE);
+        return readiness.availableIndex(first, lost.holdsFor(current));
     }
 
     /** Returns true if no fetch may start. Waiting for queue capacity may then take forever. */

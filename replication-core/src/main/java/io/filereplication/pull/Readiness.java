@@ -43,11 +43,12 @@ final class Readiness {
      * The versions that were deferred in some period.
      *
      * @param index their lowest log index
+     * @param availableIndex the same without the {@link LostFiles}
      * @param atNanos the time when the first one was deferred
      * @param foundByScan true if a scan had found one of them missing
      */
-    private record Deferred(long count, long index, long atNanos, boolean foundByScan) {
-        static final Deferred NOTHING = new Deferred(0, NONE, 0, false);
+    private record Deferred(long count, long index, long availableIndex, long atNanos, boolean foundByScan) {
+        static final Deferred NOTHING = new Deferred(0, NONE, NONE, 0, false);
 
         Deferred plus(Deferred later) {
             return count == 0
@@ -55,8 +56,13 @@ final class Readiness {
                     : new Deferred(
                             count + later.count,
                             Math.min(index, later.index),
+                            Math.min(availableIndex, later.availableIndex),
                             atNanos,
                             foundByScan || later.foundByScan);
+        }
+
+        Deferred withoutVerdicts() {
+            return new Deferred(count, index, index, atNanos, foundByScan);
         }
     }
 
@@ -90,6 +96,8 @@ final class Readiness {
     }
 
     private Scan scan = Scan.OUTDATED;
+    /** True if a scan that began after the start and the last installed snapshot has finished. */
+    private boolean knowsMissingFiles;
     /** The applied index when the last scan began. */
     private long scanIndex = -1;
 
@@ -205,8 +213,29 @@ final class Readiness {
     }
 
     /** Records that {@code version} is missing and its pull did not fit into the queue. */
-    void deferred(Lsn version, boolean foundByScan) {
-        sinceScan = sinceScan.plus(new Deferred(1, version.index(), parts.nanoTime(), foundByScan));
+    void deferred(Lsn version, boolean foundByScan, boolean isLost) {
+        long index = version.index();
+        sinceScan = sinceScan.plus(new Deferred(1, index, isLost ? NONE : index, parts.nanoTime(), foundByScan));
+    }
+
+    /** Records that a member may have the deferred versions that were lost. */
+    void verdictsEnded() {
+        beforeScan = beforeScan.withoutVerdicts();
+        sinceScan = sinceScan.withoutVerdicts();
+    }
+
+    /**
+     * Returns the log index up to which this node has every wanted file that any member has, or -1 if that is unknown.
+     *
+     * @param firstPulled the lowest log index among the missing files that have a pull and are not lost
+     * @param excusesLost false if the verdicts on the deferred versions are out of date
+     */
+    long availableIndex(long firstPulled, boolean excusesLost) {
+        Deferred deferred = beforeScan.plus(sinceScan);
+        long first = Math.min(firstPulled, excusesLost ? deferred.availableIndex() : deferred.index());
+        long seen = seenIndex();
+        boolean isKnown = knowsMissingFiles && manifest.isSettled() && waitingSnapshots.get() == 0;
+        return isKnown ? Math.min(seen, first - 1) : -1;
     }
 
     void scanBegan() {
@@ -221,6 +250,7 @@ final class Readiness {
         completed = true;
         if (scan == Scan.RUNNING) {
             scan = Scan.FINISHED;
+            knowsMissingFiles = true;
             beforeScan = Deferred.NOTHING;
         }
         return sinceScan.count() == 0;
@@ -248,6 +278,7 @@ final class Readiness {
 
     private void freezeAt(long index) {
         scan = Scan.OUTDATED;
+        knowsMissingFiles = false;
         if (caughtUp) {
             frozen = Math.max(frozen, Math.min(index, firstMissing() - 1));
             caughtUp = false;

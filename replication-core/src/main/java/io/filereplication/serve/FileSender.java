@@ -35,6 +35,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Sends or rejects each file of an admitted request. Thread-safe; blocks on the disk, the peer and the bandwidth limit.
  *
+ * <p>An error is no denial: the reply is then {@code BUSY}. A peer takes {@code FILE_NOT_HERE} for proof that this node
+ * has no copy, and a change of members may rely on that.
+ *
  * <p>Files are read, not mapped. Mapping would save a copy, 0.3 s per GiB, but the JVM crashes if another program
  * truncates a mapped file.
  */
@@ -147,19 +150,18 @@ final class FileSender {
                 opening = files.open(wanted.path(), wanted.sha256(), wanted.sizeBytes());
             }
         } catch (StorageException e) {
-            if (e.kind() == StorageException.Kind.INTERRUPTED) {
-                // This thread is being stopped. BUSY makes the peer retry.
-                return RefusalCode.BUSY;
+            if (e.kind() != StorageException.Kind.INTERRUPTED) {
+                log.failure(LOG, "cannot open {} for a peer: {}", wanted.path(), Reasons.of(e));
             }
-            log.failure(LOG, "cannot open {} for a peer: {}", wanted.path(), Reasons.of(e));
-            return RefusalCode.FILE_NOT_HERE;
+            return RefusalCode.BUSY;
         }
         if (opening instanceof LocalFiles.Opening.Opened opened) {
             try (OpenFile file = opened.file()) {
                 return isAllowed(wanted) ? sendRange(peer, item, wanted, file, response) : RefusalCode.BAD_OFFSET;
             }
         }
-        boolean willBeHashed = opening instanceof LocalFiles.Opening.NotReady && isHashedSoon.test(wanted);
+        boolean willBeHashed =
+                opening instanceof LocalFiles.Opening.NotReady && (isHashedSoon.test(wanted) || files.isReplaying());
         // After FILE_NOT_HERE, a peer waits for its relay to begin. After BUSY, it tries the next member at once.
         return willBeHashed || files.cannotRelay(wanted.path(), wanted.sha256())
                 ? RefusalCode.BUSY
@@ -174,7 +176,7 @@ final class FileSender {
             int length = (int) Math.min(Protocol.CHUNK_BYTES, wanted.end() - at);
             ByteBuffer data = response.frameData(length);
             if (!readFully(peer, wanted, file, data, at)) {
-                return RefusalCode.FILE_NOT_HERE;
+                return RefusalCode.BUSY;
             }
             awaitBandwidth(peer, length);
             response.frame(item, at, length, file.digests().upTo(at + length));

@@ -159,6 +159,10 @@ final class Collector {
         }
     }
 
+    boolean isOpened() {
+        return isOpened;
+    }
+
     boolean isAllowed() {
         return isOpened && host.manifest().isSettled() && journal.trusts(host.manifest());
     }

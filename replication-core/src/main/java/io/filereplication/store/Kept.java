@@ -514,6 +514,11 @@ final class Kept {
         return trust == Trust.STALE || trust == Trust.VERIFIED;
     }
 
+    /** Returns true if there is a file, which must be hashed before any use. */
+    boolean isDoubted() {
+        return trust == Trust.DOUBTED;
+    }
+
     /** The attributes of the file, or null if it must be hashed before use. */
     @Nullable
     FileStamp stamp() {

@@ -153,7 +153,7 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
     sealed interface Opening {
         record Opened(OpenFile file) implements Opening {}
 
-        /** There is a file that must be hashed first. The caller should retry soon. */
+        /** There may be a copy, which must be verified first or cannot be read now. The caller should retry soon. */
         record NotReady() implements Opening {}
 
         record NotHere() implements Opening {}

@@ -292,21 +292,30 @@ public final class Store implements LocalFiles {
         }
         PublishedFile recorded = journal.get(path);
         Seen onDisk = contents.stat(path, recorded);
-        boolean hasOtherContent = recorded != null
-                && !recorded.isDoubted()
-                && recorded.isStill(onDisk)
-                && !recorded.entry().hasContent(sha256, sizeBytes);
+        PublishedFile trusted = recorded == null || recorded.isDoubted() ? null : recorded;
+        boolean isRecorded = trusted != null && trusted.entry().hasContent(sha256, sizeBytes);
+        boolean hasOtherContent = trusted != null && trusted.isStill(onDisk) && !isRecorded;
         boolean mayHaveContent = onDisk != null
                 && onDisk.isFile()
                 && onDisk.stamp().sizeBytes() == sizeBytes
                 && !hasOtherContent
-                && !parts.foreign().isOther(path, sha256, onDisk.stamp())
-                && !parts.foreign().isUnreadable(path, onDisk.stamp());
-        if (mayHaveContent) {
+                && !parts.foreign().isOther(path, sha256, onDisk.stamp());
+        if (mayHaveContent && !parts.foreign().isUnreadable(path, onDisk.stamp())) {
             return new Opening.NotReady();
         }
         opened = openTrash(path, sha256, sizeBytes);
-        return opened == null ? new Opening.NotHere() : new Opening.Opened(opened);
+        if (opened != null) {
+            return new Opening.Opened(opened);
+        }
+        Kept copy = kept.get(Names.of(path, sha256));
+        boolean hasDoubtedCopy = copy != null && copy.isDoubted();
+        // A recorded file that is gone must be verified too, because this node reports it as present until then.
+        return mayHaveContent || isRecorded || hasDoubtedCopy ? new Opening.NotReady() : new Opening.NotHere();
+    }
+
+    @Override
+    public boolean isReplaying() {
+        return !collector.isOpened();
     }
 
     private @Nullable OpenBytes openPublishedOrKept(FilePath path, Sha256 sha256, long sizeBytes)

@@ -212,6 +212,38 @@ class FileServerTest {
         }
     }
 
+    @Test
+    void aFileThatCannotBeOpenedIsNotDenied() throws Exception {
+        try (WatchedStore store =
+                new WatchedStore(new MemoryDisk(), node.manifest, any -> true, scheduler, () -> Instant.EPOCH)) {
+            node.serve(store.files());
+            store.has(entry, content);
+            store.failures.put("open", new StorageException("too many open files"));
+
+            assertRejected(RefusalCode.BUSY, range(0, MIB));
+        }
+    }
+
+    /** The promise of the earlier process still counts, and the manifest does not have the file's entry yet. */
+    @Test
+    void aKeptFileIsNotDeniedAfterARestart() throws Exception {
+        byte[] small = SampleFiles.content(5, 100);
+        FileEntry held = SampleFiles.entry("held", 6, SERVER, small);
+        MemoryDisk afterCrash;
+        try (WatchedStore store =
+                        new WatchedStore(new MemoryDisk(), node.manifest, any -> true, scheduler, () -> Instant.EPOCH);
+                PendingFile kept = store.put(held.path(), small)) {
+            assertThat(kept.sha256()).isEqualTo(held.sha256());
+            afterCrash = store.disk.now();
+        }
+        try (WatchedStore store =
+                new WatchedStore(afterCrash, node.manifest, any -> true, scheduler, () -> Instant.EPOCH)) {
+            node.serve(store.files());
+
+            assertRejected(RefusalCode.BUSY, WantedRange.of(held, 0, 100));
+        }
+    }
+
     private void assertSent(FileEntry file, byte[] bytes) throws IOException, WireException {
         List<ResponseMessage> answer = exchange(WantedRange.of(file, 0, bytes.length));
         assertThat(answer).hasSize(3);
@@ -254,7 +286,7 @@ class FileServerTest {
         List<ResponseMessage> answer = exchange(range(0, 2 * MIB + 10));
 
         assertThat(answer).hasSize(4);
-        assertThat(answer.get(2)).isEqualTo(new ResponseMessage.Rejected(0, RefusalCode.FILE_NOT_HERE));
+        assertThat(answer.get(2)).isEqualTo(new ResponseMessage.Rejected(0, RefusalCode.BUSY));
         assertThat(node.files.doubted()).containsExactly(entry.path());
         assertThat(node.reverified).containsExactly(entry);
     }
@@ -269,7 +301,7 @@ class FileServerTest {
         });
         List<ResponseMessage> answer = exchange(range(0, 2 * MIB), WantedRange.of(next, 0, 100));
 
-        assertThat(answer.get(2)).isEqualTo(new ResponseMessage.Rejected(0, RefusalCode.FILE_NOT_HERE));
+        assertThat(answer.get(2)).isEqualTo(new ResponseMessage.Rejected(0, RefusalCode.BUSY));
         assertThat(answer.get(3)).isInstanceOf(ResponseMessage.Acknowledged.class);
         assertThat(answer).hasSize(6);
     }
