@@ -25,21 +25,22 @@ import org.jspecify.annotations.Nullable;
 public interface Disk extends AutoCloseable {
     /**
      * Returns the attributes of the file, directory or other object with this name, like {@code lstat}, or null if
-     * there is none.
+     * there is none. An error, such as a directory that cannot be entered, is thrown and never taken for absence.
      */
     @Nullable
     Seen stat(String name) throws StorageException;
 
     /**
-     * Returns true if nothing has this name. Cheaper than {@link #stat}, but also returns true for all names if the
-     * disk was unmounted.
+     * Returns true if nothing has this name. Cheaper than {@link #stat}, but may also return true after an error, so
+     * use it only where a wrong result loses nothing.
      */
     default boolean isFree(String name) throws StorageException {
         return stat(name) == null;
     }
 
     /**
-     * Returns false if no file has this name. Even cheaper than {@link #isFree}, but misses a dangling symbolic link.
+     * Returns false if no file has this name. Even cheaper than {@link #isFree}, and as unreliable after an error.
+     * Misses a dangling symbolic link.
      */
     default boolean mayBeFile(String name) throws StorageException {
         return !isFree(name);
@@ -198,7 +199,7 @@ public interface Disk extends AutoCloseable {
     /** Free and total space of the file system. */
     Space space() throws StorageException;
 
-    /** Closes the root. Idempotent. */
+    /** Closes the root. Afterwards, each call that would change the disk fails, also that of a writer. Idempotent. */
     @Override
     void close();
 

@@ -35,6 +35,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -92,7 +93,9 @@ public final class LocalDisk implements Disk {
     private final DirectoryLock lock;
     private final RootChecks.User user;
     private final @Nullable UnaryOperator<String> folding;
-    private final String notDirectory;
+    /** The texts of ENOTDIR and ENAMETOOLONG, which have no exception types. */
+    private final List<String> absentReasons;
+
     private final ReadAccess readers;
     private final Consumer<String> warnings;
     private final AtomicBoolean hasGrantFailed = new AtomicBoolean();
@@ -100,6 +103,9 @@ public final class LocalDisk implements Disk {
             Stream.generate(StampedLock::new).limit(NAMING_LOCKS).toList();
     /** The calls of {@link #recreate} that are running or have failed. Their directories may not be durable. */
     private final AtomicInteger unsyncedDirectories = new AtomicInteger();
+
+    /** Shared by the calls that change a name, so that none of them takes effect after {@link #close} has returned. */
+    private final StampedLock closing = new StampedLock();
 
     private volatile boolean closed;
 
@@ -112,7 +118,8 @@ public final class LocalDisk implements Disk {
         this.lock = lock;
         this.folding = RootChecks.names(place(Names.OWN), warnings);
         this.user = RootChecks.user(place(Names.OWN));
-        this.notDirectory = reasonBelow(place(LOCK));
+        this.absentReasons =
+                List.of(provoke(place(LOCK + "/below")), provoke(place("n/".repeat(RootChecks.PLATFORM_PATH_BYTES))));
         this.readers = readers;
         this.warnings = warnings;
     }
@@ -189,12 +196,16 @@ public final class LocalDisk implements Disk {
     @Override
     public @Nullable Seen stat(String name) throws StorageException {
         Path path = place(name);
+        requireOpen();
         try {
-            requireOpen();
             return seen(path);
+        } catch (AccessDeniedException e) {
+            throw new StorageException(
+                    "This process cannot enter a directory above " + path + ": run "
+                            + permit(place(existingAbove(name))),
+                    e);
         } catch (IOException e) {
-            // The second case is a name that cannot be reached, for example in a loop of links.
-            if (isMissing(e) || (!closed && !Files.exists(path) && isFree(name))) {
+            if (isMissing(e)) {
                 return nothing();
             }
             throw failed("look at " + path, e, 0);
@@ -202,18 +213,21 @@ public final class LocalDisk implements Disk {
     }
 
     /**
-     * Includes a name below a file. Judges by the failure alone, because a switch may have changed the names again
-     * since.
+     * Includes a name that no file can have, because it is below a file, too long, or in a loop of links. Judges by the
+     * failure alone, because a switch may have changed the names again since.
      */
     private boolean isMissing(IOException failure) {
-        return failure instanceof NoSuchFileException || reason(failure).equals(notDirectory);
+        return failure instanceof NoSuchFileException
+                || absentReasons.contains(reason(failure))
+                // The JDK adds this to the text of ELOOP, in every locale.
+                || reason(failure).endsWith("unable to access attributes of symbolic link");
     }
 
-    /** Provokes ENOTDIR, which has no exception type, and whose text depends on the locale. */
-    private static String reasonBelow(Path file) {
+    /** Returns the text of the error that an impossible name causes. The text depends on the locale. */
+    private static String provoke(Path impossible) {
         try {
-            Files.createDirectory(file.resolve("below")); // needs no descriptor, so it has no other failure
-            throw new IllegalStateException(file + " is a directory");
+            Files.createDirectory(impossible); // needs no descriptor, so it has no other failure
+            throw new IllegalStateException(impossible + " could be created");
         } catch (IOException e) {
             return reason(e);
         }
@@ -263,17 +277,20 @@ public final class LocalDisk implements Disk {
         }
     }
 
-    private void requireWritableAbove(String name) throws StorageException {
+    /** Returns the innermost directory above the name that this process can see. */
+    private String existingAbove(String name) {
         String above = Names.directoryOf(name);
-        while (!above.isEmpty() && !Files.isDirectory(place(above))) {
-            above = Names.directoryOf(above);
-        }
+        return above.isEmpty() || Files.isDirectory(place(above)) ? above : existingAbove(above);
+    }
+
+    private void requireWritableAbove(String name) throws StorageException {
+        String above = existingAbove(name);
         if (deniesAccess(above, AccessMode.WRITE, AccessMode.EXECUTE)) {
             throw new StorageException(
                     StorageException.Kind.IN_THE_WAY,
                     "This process cannot write to the directory " + place(above) + ", which blocks " + name
                             + ": give its user write permission, for example with "
-                            + (isForeign(place(above)) ? chown(place(above)) : command("chmod u+rwx", place(above))));
+                            + permit(place(above)));
         }
     }
 
@@ -315,6 +332,10 @@ public final class LocalDisk implements Disk {
         }
     }
 
+    private String permit(Path directory) {
+        return isForeign(directory) ? chown(directory) : command("chmod u+rwx", directory);
+    }
+
     private String chown(Path path) {
         return command("chown " + (Files.isDirectory(path) ? "-R " : "") + user.name(), path);
     }
@@ -336,6 +357,7 @@ public final class LocalDisk implements Disk {
 
     @Override
     public void admitReaders(String name) throws StorageException {
+        requireOpen();
         for (String each = name; !each.isEmpty(); each = Names.directoryOf(each)) {
             try {
                 readers.grant(place(each), root);
@@ -451,9 +473,9 @@ public final class LocalDisk implements Disk {
         }
     }
 
-    private void requireOpen() throws IOException {
+    private void requireOpen() throws StorageException {
         if (closed) {
-            throw new IOException("The storage at " + root + " is closed");
+            throw new StorageException("The storage at " + root + " is closed");
         }
     }
 
@@ -489,8 +511,7 @@ public final class LocalDisk implements Disk {
             Path path = place(directory);
             throw new StorageException(
                     StorageException.Kind.IN_THE_WAY,
-                    "This process cannot read the directory " + path + ": run "
-                            + (isForeign(path) ? chown(path) : command("chmod u+rwx", path)),
+                    "This process cannot read the directory " + path + ": run " + permit(path),
                     e);
         } catch (DirectoryIteratorException e) {
             throw failed("list " + place(directory), Objects.requireNonNull(e.getCause()), 0);
@@ -530,10 +551,21 @@ public final class LocalDisk implements Disk {
         T run() throws IOException;
     }
 
+    /** Runs a system call unless the disk is closed, because another node may own the root by then. */
+    private <T> T whileOpen(Call<T> call) throws IOException, StorageException {
+        long held = closing.readLock();
+        try {
+            requireOpen();
+            return call.run();
+        } finally {
+            closing.unlockRead(held);
+        }
+    }
+
     /** Runs a system call that needs {@code directory}, and repeats it once if a permanent directory was missing. */
     private <T> T inDirectory(String directory, Call<T> call) throws IOException, StorageException {
         try {
-            return call.run();
+            return whileOpen(call);
         } catch (NoSuchFileException e) {
             if (!Names.PERMANENT.contains(directory)) {
                 throw e;
@@ -541,12 +573,11 @@ public final class LocalDisk implements Disk {
             if (isFree(directory)) { // another thread may have been faster
                 recreate(directory);
             }
-            return call.run();
+            return whileOpen(call);
         }
     }
 
-    private void recreate(String directory) throws IOException, StorageException {
-        requireOpen();
+    private void recreate(String directory) throws StorageException {
         requireRoot();
         unsyncedDirectories.incrementAndGet();
         makeDirectory(directory);
@@ -555,9 +586,12 @@ public final class LocalDisk implements Disk {
     }
 
     /** Runs a system call that gives {@code name} to an existing file; see {@link #read}. */
-    private void giveName(String name, Call<Path> call) throws IOException, StorageException {
+    private void giveName(String file, String name, Call<Path> call) throws IOException, StorageException {
         StampedLock naming = namingLock(name);
         inDirectory(Names.directoryOf(name), () -> {
+            if (isPublic(name)) {
+                grant(place(file));
+            }
             long held = naming.writeLock();
             try {
                 return call.run();
@@ -597,7 +631,6 @@ public final class LocalDisk implements Disk {
         Path path = place(name);
         requireRoot();
         try {
-            requireOpen();
             FileChannel channel = inDirectory(Names.directoryOf(name), () -> FileChannel.open(path, CREATING));
             return new LocalWriter(name, path, channel, 0);
         } catch (FileAlreadyExistsException e) {
@@ -610,7 +643,7 @@ public final class LocalDisk implements Disk {
     /** Opens an existing file. Only this rare case has to read the file's length. */
     private Writer writeAgain(String name, Path path) throws StorageException {
         try {
-            FileChannel channel = FileChannel.open(path, WRITING);
+            FileChannel channel = whileOpen(() -> FileChannel.open(path, WRITING));
             return new LocalWriter(name, path, channel, channel.size());
         } catch (IOException e) {
             throw failed("open " + path, e, 1);
@@ -619,18 +652,16 @@ public final class LocalDisk implements Disk {
 
     @Override
     public void link(String name, String other) throws StorageException {
-        if (isPublic(other)) {
-            grant(place(name));
-        }
         try {
-            giveName(other, () -> Files.createLink(place(other), place(name)));
+            giveName(name, other, () -> Files.createLink(place(other), place(name)));
         } catch (NoSuchFileException | FileAlreadyExistsException e) {
             throw failed("link " + name + " to " + other, e, 0);
         } catch (IOException | UnsupportedOperationException e) {
-            // The file belongs to another user (Linux's protected_hardlinks), or the file system has no hard links.
+            // If both names can be reached, the file belongs to another user (Linux's protected_hardlinks), or the file
+            // system has no hard links.
             StorageException failure =
                     failed("link " + name + " to " + other, e instanceof IOException io ? io : new IOException(e), 1);
-            throw failure.kind() == StorageException.Kind.NO_ROOM
+            throw failure.kind() == StorageException.Kind.NO_ROOM || stat(name) == null || stat(other) != null
                     ? failure
                     : new StorageException(StorageException.Kind.NO_LINKS, String.valueOf(failure.getMessage()), e);
         }
@@ -662,6 +693,7 @@ public final class LocalDisk implements Disk {
         boolean made = !created.add("");
         boolean whole = false;
         try {
+            requireOpen();
             Path above = Objects.requireNonNull(target.getParent(), "the directory above")
                     .toRealPath();
             if (above.startsWith(root)) {
@@ -734,7 +766,7 @@ public final class LocalDisk implements Disk {
                 throw new StorageException(
                         StorageException.Kind.NO_ROOM, "Cannot create " + target + ", because its disk is full", e);
             }
-            throw Files.isDirectory(directory) && Files.isWritable(directory) && !closed
+            throw Files.isDirectory(directory) && Files.isWritable(directory)
                     ? noLinks(directory, e)
                     : new StorageException("Cannot create " + target + ": " + reason(e), e);
         } catch (UnsupportedOperationException e) {
@@ -768,11 +800,8 @@ public final class LocalDisk implements Disk {
 
     @Override
     public void rename(String name, String other) throws StorageException {
-        if (isPublic(other)) {
-            grant(place(name));
-        }
         try {
-            giveName(other, () -> Files.move(place(name), place(other), StandardCopyOption.ATOMIC_MOVE));
+            giveName(name, other, () -> Files.move(place(name), place(other), StandardCopyOption.ATOMIC_MOVE));
         } catch (IOException e) {
             throw failed("rename " + name + " to " + other, e, 1);
         }
@@ -781,12 +810,9 @@ public final class LocalDisk implements Disk {
     @Override
     public boolean delete(String name) throws StorageException {
         try {
-            requireOpen();
-            if (!place(name).toFile().delete()) { // saves the stat of Files.delete, but names no reason for a failure
-                Files.delete(place(name));
-            }
-            return true;
-        } catch (NoSuchFileException | DirectoryNotEmptyException e) {
+            // File.delete saves a stat, but names no reason for a failure.
+            return whileOpen(() -> place(name).toFile().delete() || Files.deleteIfExists(place(name)));
+        } catch (DirectoryNotEmptyException e) {
             return false;
         } catch (IOException e) {
             throw failed("delete " + name, e, 0);
@@ -858,10 +884,11 @@ public final class LocalDisk implements Disk {
         return reason == null ? cause.toString() : reason;
     }
 
-    /** Releases the root. Later calls fail. Idempotent. */
+    /** Waits for the running changes of names, and releases the root. Later calls fail. Idempotent. */
     @Override
     public void close() {
         closed = true;
+        closing.unlockWrite(closing.writeLock());
         lock.close();
     }
 
@@ -953,6 +980,7 @@ public final class LocalDisk implements Disk {
 
         @Override
         public void write(ByteBuffer bytes, long position) throws StorageException {
+            requireOpen();
             endDirect();
             long at = position;
             try {
@@ -967,6 +995,7 @@ public final class LocalDisk implements Disk {
 
         @Override
         public void append(ByteBuffer... parts) throws StorageException {
+            requireOpen();
             if (appendedDirectly(parts)) {
                 return;
             }
@@ -1003,7 +1032,10 @@ public final class LocalDisk implements Disk {
                 return false;
             }
             try {
-                direct = direct == null ? DirectAppends.open(path, length) : direct;
+                if (direct == null) {
+                    direct = whileOpen(() -> Optional.ofNullable(DirectAppends.open(path, length)))
+                            .orElse(null);
+                }
                 if (direct == null) {
                     return false;
                 }
@@ -1037,6 +1069,7 @@ public final class LocalDisk implements Disk {
 
         @Override
         public void truncate(long newLength) throws StorageException {
+            requireOpen();
             endDirect();
             try {
                 channel.truncate(newLength);
@@ -1049,6 +1082,7 @@ public final class LocalDisk implements Disk {
         /** A large file is synced without interruption, because repeating the work would take long. */
         @Override
         public FileStamp sync() throws StorageException {
+            requireOpen();
             endDirect();
             try {
                 if (length > INTERRUPTIBLE_BYTES) {

@@ -101,22 +101,22 @@ final class Holder {
     }
 
     /** Links the published file into {@code kept/}, because a program may replace the file at its path. */
-    private PromiseResult promisePublished(FileEntry put) throws StorageException {
+    private PromiseResult promisePublished(FileEntry put) {
         // The round is read before the lookup. If the file loses its path afterwards, the switch keeps the file at
         // least until this round is over.
         Promised promised = new Promised(parts.host().round().getAsLong());
-        PublishedFile file = contents.lookUp(put) == Presence.HERE ? journal.get(put.path()) : null;
-        if (file == null || !file.has(put)) {
-            return Declined.NO_VERIFIED_COPY;
-        }
         try {
+            PublishedFile file = contents.lookUp(put) == Presence.HERE ? journal.get(put.path()) : null;
+            if (file == null || !file.has(put)) {
+                return Declined.NO_VERIFIED_COPY;
+            }
             // Linking a published file also claims the new name for the current round.
             Kept secondName = kept.link(put.path().value(), Names.of(put), file.stamp(), put.path(), Trust.STALE);
             parts.collector().release(secondName);
             return promised;
         } catch (StorageException e) {
             // Without hard links, the promise relies on the path. Any other failure means that a switch has removed
-            // the file, or that the disk cannot link it now.
+            // the file, or that the disk cannot reach or link it now.
             return e.kind() == StorageException.Kind.NO_LINKS ? promised : Declined.NO_VERIFIED_COPY;
         }
     }

@@ -141,11 +141,16 @@ final class Journal implements AutoCloseable {
     private Map<FilePath, List<PublishedFile>> former = new HashMap<>();
     /** The parent directories of all paths that have changed since the checkpoint. They may still need an fsync. */
     private final Set<String> changedDirectories = new TreeSet<>();
+    /** Those of them that the last {@link #syncDirectories} could not read. */
+    private final List<String> skippedDirectories = new ArrayList<>();
     /** Directories in which this process has created a subdirectory and that were not synced since. */
     private final Set<String> unsyncedDirectories = new HashSet<>();
 
-    /** Paths whose file differs from the last record because the disk failed. */
-    private final Set<FilePath> unsettled = new HashSet<>();
+    /**
+     * Paths whose file may differ from the last record because the disk failed, with the earlier versions that they may
+     * still have.
+     */
+    private final Map<FilePath, List<PublishedFile>> unsettled = new HashMap<>();
 
     private long number;
     private Disk.@Nullable Writer out;
@@ -428,13 +433,34 @@ final class Journal implements AutoCloseable {
         return files;
     }
 
-    /** Fsyncs the parent directories of all paths that have changed since the checkpoint. */
+    /**
+     * Fsyncs the parent directories of all paths that have changed since the checkpoint. Skips the directories that
+     * cannot be read, so that they do not stop the other paths.
+     */
     void syncDirectories() throws StorageException {
+        skippedDirectories.clear();
         for (String directory : changedDirectories) {
-            Disk.Seen seen = disk.stat(directory);
-            if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {
-                disk.sync(directory);
+            try {
+                Disk.Seen seen = disk.stat(directory);
+                if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {
+                    disk.sync(directory);
+                }
+            } catch (StorageException e) {
+                if (canList(directory)) {
+                    throw e;
+                }
+                log.failure(LOG, "cannot fsync the directory {}; will retry", directory, e);
+                skippedDirectories.add(directory);
             }
+        }
+    }
+
+    private boolean canList(String directory) {
+        try {
+            var unused = disk.list(directory);
+            return true;
+        } catch (StorageException e) {
+            return false;
         }
     }
 
@@ -449,9 +475,12 @@ final class Journal implements AutoCloseable {
     }
 
     private void changed(FilePath path) {
-        String directory = Names.directoryOf(path.value());
-        while (changedDirectories.add(directory) && !directory.isEmpty()) {
-            directory = Names.directoryOf(directory);
+        changedDirectory(Names.directoryOf(path.value()));
+    }
+
+    private void changedDirectory(String directory) {
+        if (changedDirectories.add(directory) && !directory.isEmpty()) {
+            changedDirectory(Names.directoryOf(directory));
         }
     }
 
@@ -651,8 +680,28 @@ final class Journal implements AutoCloseable {
      * crash, the next process applies the record. {@link #settle} prevents that replay.
      */
     void stays(PublishedFile file) {
+        stays(file, List.of());
+    }
+
+    /** Like {@link #stays(PublishedFile)}, if the path may have one of {@code versions} instead. */
+    void stays(PublishedFile file, List<PublishedFile> versions) {
         set(file.path(), file);
-        unsettled.add(file.path());
+        unsettled.put(file.path(), versions);
+    }
+
+    /** Returns the file of this node that was {@code seen} at the path, or null if another program wrote it. */
+    @Nullable
+    PublishedFile identify(FilePath path, Disk.@Nullable Seen seen) {
+        PublishedFile file = byPath.get(path);
+        return file != null && file.isStill(seen) ? file : newest(unsettled.getOrDefault(path, List.of()), seen);
+    }
+
+    /** Returns the last of {@code versions} that is the file {@code seen}, or null. */
+    static @Nullable PublishedFile newest(List<PublishedFile> versions, Disk.@Nullable Seen seen) {
+        return versions.stream()
+                .filter(file -> file.isStill(seen))
+                .reduce((older, newer) -> newer)
+                .orElse(null);
     }
 
     /**
@@ -662,9 +711,9 @@ final class Journal implements AutoCloseable {
     void settle(long nowMillis) throws StorageException {
         List<PublishedFile> given = new ArrayList<>();
         List<FilePath> taken = new ArrayList<>();
-        for (FilePath path : unsettled) {
-            PublishedFile file = byPath.get(path);
-            if (file != null && file.isStill(disk.stat(path.value()))) {
+        for (FilePath path : unsettled.keySet()) {
+            PublishedFile file = identify(path, disk.stat(path.value()));
+            if (file != null) {
                 given.add(file);
             } else {
                 taken.add(path);
@@ -883,6 +932,7 @@ final class Journal implements AutoCloseable {
         takenPaths = 0;
         needsRewrite = false;
         changedDirectories.clear();
+        skippedDirectories.forEach(this::changedDirectory);
         deleteOthers();
     }
 

@@ -580,7 +580,7 @@ final class KeptFiles {
             hasLinks = true;
             return false;
         } catch (StorageException e) {
-            if (e.kind() != StorageException.Kind.NO_LINKS && !disk.isFree(Names.inKept(name))) {
+            if (e.kind() != StorageException.Kind.NO_LINKS && disk.stat(Names.inKept(name)) != null) {
                 throw e;
             }
             return e.kind() == StorageException.Kind.NO_LINKS;
@@ -717,7 +717,7 @@ final class KeptFiles {
             if (file == null || !mayRemove.test(file) || !file.equals(get(name))) {
                 return false;
             }
-            if (trash == null || disk.isFree(file.place())) {
+            if (trash == null || disk.stat(file.place()) == null) {
                 try {
                     disk.delete(file.place());
                 } catch (StorageException e) {

@@ -376,7 +376,8 @@ final class Publisher {
         Seen seen = disk.stat(known.path().value());
         if (seen == null
                 || !seen.isFile()
-                || seen.stamp().inode() == known.stamp().inode()) {
+                || seen.stamp().inode() == known.stamp().inode()
+                || journal.identify(known.path(), seen) != null) {
             return false;
         }
         long now = parts.host().scheduler().nanoTime();

@@ -94,10 +94,7 @@ final class Switch {
     private final Map<String, StorageException> removalFailures = new HashMap<>();
 
     Switch(Disk disk, Journal journal, KeptFiles kept, NodeLog log) {
-        this(disk, journal, kept, log, (path, seen) -> {
-            PublishedFile file = journal.get(path);
-            return file != null && file.isStill(seen) ? file : null;
-        });
+        this(disk, journal, kept, log, journal::identify);
     }
 
     private Switch(Disk disk, Journal journal, KeptFiles kept, NodeLog log, Former former) {
@@ -493,14 +490,8 @@ final class Switch {
     static void finish(Disk disk, Journal journal, KeptFiles kept, NodeLog log) throws StorageException {
         Map<FilePath, List<PublishedFile>> before = journal.takeFormer();
         Switch recovery = new Switch(
-                disk,
-                journal,
-                kept,
-                log,
-                (path, seen) -> before.getOrDefault(path, List.of()).stream()
-                        .filter(file -> file.isStill(seen))
-                        .reduce((older, newer) -> newer)
-                        .orElse(null));
+                disk, journal, kept, log, (path, seen) -> Journal.newest(before.getOrDefault(path, List.of()), seen));
+        before.entrySet().removeIf(versions -> recovery.skipIfUnreachable(versions.getKey(), versions.getValue()));
         before.keySet().stream().filter(path -> journal.get(path) == null).forEach(recovery::take);
         for (Map.Entry<FilePath, List<PublishedFile>> versions : before.entrySet()) {
             PublishedFile file = journal.get(versions.getKey());
@@ -514,6 +505,23 @@ final class Switch {
         recovery.changeNames(true);
         recovery.doubtFailures();
         recovery.copies.forEach(kept::release);
+    }
+
+    /**
+     * Returns true if the path cannot be looked at. Its last version then counts as published but possibly corrupt, so
+     * that the puller verifies or removes the file later.
+     */
+    private boolean skipIfUnreachable(FilePath path, List<PublishedFile> versions) {
+        try {
+            var unused = statExactly(path);
+            return false;
+        } catch (StorageException e) {
+            log.failure(LOG, "cannot check the last change of {}; will retry", path, e);
+            if (!versions.isEmpty()) {
+                journal.stays(versions.get(versions.size() - 1).doubted(), versions);
+            }
+            return true;
+        }
     }
 
     private void republish(PublishedFile file, List<PublishedFile> versions) throws StorageException {

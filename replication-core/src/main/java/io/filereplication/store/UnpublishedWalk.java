@@ -72,7 +72,14 @@ record UnpublishedWalk(Disk disk, NodeLog log, String prefix, Predicate<FilePath
 
     private void visit(String name, String fileName) throws StorageException {
         boolean isTooLong = name.getBytes(StandardCharsets.UTF_8).length > FilePath.MAX_BYTES;
-        Seen seen = isTooLong ? null : disk.stat(name);
+        Seen seen;
+        try {
+            seen = isTooLong ? null : disk.stat(name);
+        } catch (StorageException e) {
+            var unused = disk.stat(""); // fails the walk if the whole disk has failed or is closed
+            found.other(new Unregistrable(name, true, "cannot be read. " + e.getMessage()));
+            return;
+        }
         if (seen == null) {
             // If the name is valid, the file was deleted after the listing.
             if (Switch.mayBeUndecoded(fileName) || Switch.pathOf(name) == null) {

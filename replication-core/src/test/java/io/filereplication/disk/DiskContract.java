@@ -3,12 +3,19 @@ package io.filereplication.disk;
 import static io.filereplication.store.StoreFixture.bytes;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import io.filereplication.StorageException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.util.HashSet;
+import java.util.Map;
 import java.util.Objects;
+import org.assertj.core.api.SoftAssertions;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** Contract of {@link Disk}. The real disk and the fake of the other tests must both pass these tests. */
 abstract class DiskContract {
@@ -16,6 +23,9 @@ abstract class DiskContract {
 
     /** Returns an empty disk. */
     abstract Disk disk() throws Exception;
+
+    /** Makes everything below a directory of {@code disk} unreachable, until the result is closed. */
+    abstract AutoCloseable denyAccess(Disk disk, String directory) throws Exception;
 
     static void write(Disk disk, String name, String content) throws StorageException {
         try (Disk.Writer out = disk.write(name)) {
@@ -129,15 +139,70 @@ abstract class DiskContract {
         }
     }
 
-    /** Another process may own the root after the close. */
+    /** Another process may own the root after the close. A holder would take {@code NO_LINKS} for a promised copy. */
     @Test
-    void rejectsCallsAfterItWasClosed() throws Exception {
+    void rejectsCallsAfterItWasClosed(@TempDir Path outside) throws Exception {
         Disk disk = disk();
         write(disk, "a", "one");
-        disk.close();
-        disk.close();
-        assertThatThrownBy(() -> disk.stat("a")).isInstanceOf(StorageException.class);
-        assertThatThrownBy(() -> disk.write("a")).isInstanceOf(StorageException.class);
-        assertThatThrownBy(() -> disk.delete("a")).isInstanceOf(StorageException.class);
+        try (Disk.Writer out = disk.write("a")) {
+            disk.close();
+            disk.close();
+            assertEachFails(
+                    () -> disk.stat("a"),
+                    () -> disk.read("a"),
+                    () -> disk.write("a"),
+                    () -> disk.write("new"),
+                    () -> disk.link("a", "linked"),
+                    () -> disk.rename("a", "renamed"),
+                    () -> disk.delete("a"),
+                    () -> disk.makeDirectory("d"),
+                    () -> disk.sync("a"),
+                    () -> disk.syncBytes("a"),
+                    () -> disk.requireChangeable("a?", new HashSet<>()),
+                    () -> disk.admitReaders("a"),
+                    () -> disk.show(Map.of("a", "a"), outside.resolve("view"), new HashSet<>()),
+                    () -> out.write(ByteBuffer.wrap(bytes("two")), 0),
+                    () -> out.append(ByteBuffer.wrap(bytes("t")), ByteBuffer.wrap(bytes("wo"))),
+                    () -> out.truncate(0),
+                    out::sync);
+        }
+        assertThat(outside).isEmptyDirectory();
+    }
+
+    /** Even a name that does not exist is not reported as absent, because the disk cannot know that. */
+    @Test
+    void eachQueryFailsBelowADirectoryThatCannotBeEntered() throws Exception {
+        try (Disk disk = disk()) {
+            disk.makeDirectory("d");
+            disk.makeDirectory("d/e");
+            write(disk, "d/e/a", "one");
+            write(disk, "b", "two");
+            AutoCloseable denial = denyAccess(disk, "d");
+            try (denial) {
+                assertEachFails(
+                        () -> disk.stat("d/e/a"),
+                        () -> disk.stat("d/none"),
+                        () -> disk.read("d/e/a"),
+                        () -> disk.hasSecondName("d/e/a"),
+                        () -> disk.link("d/e/a", "linked"),
+                        () -> disk.link("b", "d/linked"),
+                        () -> disk.delete("d/e/a"),
+                        () -> disk.sync("d/e"));
+                assertThatThrownBy(() -> disk.list("d")).isInstanceOf(StorageException.class);
+                assertThatThrownBy(() -> disk.list("d/e")).isInstanceOf(StorageException.class);
+                assertThat(disk.isLastName("d/e/a")).isFalse();
+            }
+            assertThat(read(disk, "d/e/a")).isEqualTo("one");
+        }
+    }
+
+    private static void assertEachFails(ThrowingCallable... calls) {
+        SoftAssertions.assertSoftly(softly -> {
+            for (int i = 0; i < calls.length; i++) {
+                softly.assertThat(catchThrowable(calls[i]) instanceof StorageException e ? e.kind() : null)
+                        .as("call %d", i + 1)
+                        .isEqualTo(StorageException.Kind.FAILED);
+            }
+        });
     }
 }

@@ -32,6 +32,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
@@ -54,6 +55,65 @@ final class LocalDiskTest extends DiskContract {
     @Override
     Disk disk() throws StorageException {
         return LocalDisk.open(root());
+    }
+
+    @Override
+    AutoCloseable denyAccess(Disk disk, String directory) throws Exception {
+        Path denied = root().resolve(directory);
+        Files.setPosixFilePermissions(denied, PosixFilePermissions.fromString("rw-r--r--"));
+        assumeThat(Files.isExecutable(denied)).as("root may enter anyway").isFalse();
+        return () -> Files.setPosixFilePermissions(denied, PosixFilePermissions.fromString("rwxr-xr-x"));
+    }
+
+    @Test
+    void aDeniedStatNamesTheDirectoryAndTheCommandThatHelps() throws Exception {
+        try (Disk disk = disk()) {
+            Files.createDirectories(root().resolve("d/e"));
+            AutoCloseable denial = denyAccess(disk, "d");
+            try (denial) {
+                assertThatThrownBy(() -> disk.stat("d/e/a"))
+                        .hasMessageContaining("chmod u+rwx '" + root().toRealPath() + "/d'");
+            }
+        }
+    }
+
+    @Test
+    void noFileHasANameThatIsTooLongOrInALoopOfLinks() throws Exception {
+        try (Disk disk = disk()) {
+            Files.createSymbolicLink(root().resolve("loop"), Path.of("loop"));
+
+            for (String name : List.of("loop/a", "n".repeat(2_000), "n/".repeat(3_000) + "a")) {
+                assertThat(disk.stat(name)).isNull();
+                assertThat(disk.read(name)).isNull();
+            }
+        }
+    }
+
+    /** A rename that has passed its check must not take effect in the root of the next node. */
+    @Test
+    void noNameChangesAfterTheCloseHasReturned() throws Exception {
+        for (int round = 0; round < 50; round++) {
+            Disk disk = disk();
+            Files.deleteIfExists(root().resolve("b"));
+            disk.write("a").close();
+            CountDownLatch running = new CountDownLatch(1);
+            FutureTask<Void> renames = new FutureTask<>(() -> {
+                for (int i = 0; i < 100_000; i++) {
+                    disk.rename("a", "b");
+                    running.countDown();
+                    disk.rename("b", "a");
+                }
+                return null;
+            });
+            new Thread(renames).start();
+            assertThat(running.await(1, TimeUnit.MINUTES)).isTrue();
+
+            disk.close();
+            boolean existed = Files.exists(root().resolve("a"));
+
+            assertThatThrownBy(() -> renames.get(1, TimeUnit.MINUTES)).hasMessageContaining("is closed");
+            assertThat(Files.exists(root().resolve("a"))).isEqualTo(existed);
+        }
     }
 
     @Test

@@ -208,6 +208,7 @@ public final class MemoryDisk implements Disk {
     private Predicate<String> failing = step -> false;
     private Predicate<String> unreadable = name -> false;
     private Predicate<String> blocked = name -> false;
+    private @Nullable String unreachable;
     private StorageException.Kind failure = StorageException.Kind.FAILED;
     private @Nullable Watcher watcher;
     private final List<String> uncached = new ArrayList<>();
@@ -507,6 +508,11 @@ public final class MemoryDisk implements Disk {
         unreadable = which;
     }
 
+    /** Fails each call that looks into this directory, as after an I/O error. Null ends that. */
+    public synchronized void failBelow(@Nullable String directory) {
+        unreachable = directory;
+    }
+
     /** Blocks the names that {@code which} accepts, as a symbolic link or a directory without write permission does. */
     public synchronized void block(Predicate<String> which) {
         blocked = which;
@@ -753,8 +759,20 @@ public final class MemoryDisk implements Disk {
         }
     }
 
+    private void requireReachable(String name) throws StorageException {
+        alive();
+        if (unreachable != null && name.startsWith(unreachable + "/")) {
+            throw new StorageException("Injected: cannot enter " + unreachable);
+        }
+    }
+
     /** Returns {@code name} with the stored spelling of each segment that exists. */
-    private String stored(String name) {
+    private String stored(String name) throws StorageException {
+        requireReachable(name);
+        return spelling(name);
+    }
+
+    private String spelling(String name) {
         if (folding == null || names.containsKey(name)) {
             return name;
         }
@@ -763,7 +781,7 @@ public final class MemoryDisk implements Disk {
         return names.keySet().stream()
                 .filter(other -> other.toUpperCase(Locale.ROOT).equals(wanted))
                 .findAny()
-                .orElseGet(() -> stored(directory) + name.substring(directory.length()));
+                .orElseGet(() -> spelling(directory) + name.substring(directory.length()));
     }
 
     @Override
@@ -795,6 +813,11 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
+    public synchronized void admitReaders(String name) throws StorageException {
+        requireReachable(name);
+    }
+
+    @Override
     public synchronized boolean hasSecondName(String name) throws StorageException {
         Node node = file(name);
         return names.values().stream().filter(other -> other == node).count() > 1;
@@ -804,6 +827,7 @@ public final class MemoryDisk implements Disk {
     public synchronized List<String> list(String requested) throws StorageException {
         String directory = stored(requested);
         question("list " + directory);
+        requireReachable(directory + "/");
         if (unreadable.test(directory + "/")) {
             throw new StorageException("Injected: list " + directory);
         }
@@ -830,7 +854,6 @@ public final class MemoryDisk implements Disk {
     @Override
     public synchronized Writer write(String requested) throws StorageException {
         String name = stored(requested);
-        alive();
         Node node = names.get(name);
         if (node == null) {
             requireDirectoryAbove(name);
@@ -859,6 +882,9 @@ public final class MemoryDisk implements Disk {
 
     @Override
     public void show(Map<String, String> links, Path directory, Set<String> created) throws StorageException {
+        synchronized (this) {
+            alive();
+        }
         Map<String, byte[]> files = new HashMap<>();
         links.forEach((path, name) -> files.put(path, Objects.requireNonNull(bytes(name), name)));
         CopiedViews.write(directory, created, files);
@@ -885,7 +911,6 @@ public final class MemoryDisk implements Disk {
     @Override
     public synchronized boolean delete(String requested) throws StorageException {
         String name = stored(requested);
-        alive();
         Node node = names.get(name);
         boolean isEmpty = node != null && (!node.isDirectory || list(name).isEmpty());
         if (node != null && isEmpty) {
@@ -898,7 +923,6 @@ public final class MemoryDisk implements Disk {
     @Override
     public synchronized void makeDirectory(String requested) throws StorageException {
         String name = stored(requested);
-        alive();
         Node node = names.get(name);
         if (node != null && node.isDirectory) {
             return;
@@ -914,7 +938,6 @@ public final class MemoryDisk implements Disk {
     @Override
     public synchronized void sync(String requested) throws StorageException {
         String name = stored(requested);
-        alive();
         Node node = names.get(name);
         if (node == null) {
             throw new StorageException("There is no " + name);

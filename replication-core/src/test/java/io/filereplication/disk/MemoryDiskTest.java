@@ -16,6 +16,12 @@ final class MemoryDiskTest extends DiskContract {
         return new MemoryDisk();
     }
 
+    @Override
+    AutoCloseable denyAccess(Disk disk, String directory) {
+        ((MemoryDisk) disk).failBelow(directory);
+        return () -> ((MemoryDisk) disk).failBelow(null);
+    }
+
     @Test
     void aPowerLossDiscardsUnsyncedChanges() throws Exception {
         MemoryDisk disk = new MemoryDisk();
