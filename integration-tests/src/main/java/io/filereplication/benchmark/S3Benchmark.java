@@ -143,9 +143,12 @@ final class S3Benchmark {
                 .max()
                 .ifPresent(
                         fastest -> collect(name(figure) + "_vs_fastest", "ratio", ">= " + figure.goal, ours / fastest));
-        if (figure == Figure.PUT_4K) {
-            collect("put_4k_vs_minio", "ratio", ">= 1.2", ours / speed.getOrDefault(Store.MINIO, Double.NaN));
-        }
+        speed.forEach((store, theirs) -> {
+            if (store != Store.FR) {
+                String goal = figure == Figure.PUT_4K && store == Store.MINIO ? ">= 1.2" : "";
+                collect(name(figure) + "_vs_" + name(store), "ratio", goal, ours / theirs);
+            }
+        });
     }
 
     /** Uses one node, because each node needs space for the parts and for the object. */

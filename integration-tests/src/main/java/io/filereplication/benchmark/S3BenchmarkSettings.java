@@ -29,6 +29,7 @@ record S3BenchmarkSettings(
     enum Store {
         FR,
         MINIO,
+        GARAGE,
         SEAWEEDFS
     }
 

@@ -51,6 +51,7 @@ final class S3Stores {
         String description = switch (store) {
             case FR -> fr(newestJar(), NODES, "");
             case MINIO -> minio();
+            case GARAGE -> garage();
             case SEAWEEDFS -> seaweedFs();
         };
         servers.awaitBucket();
@@ -143,6 +144,59 @@ final class S3Stores {
         servers.await(() -> new S3Workload(servers, 0).putSmall(S3Workload.CONNECTIONS, put -> put < 1_000));
         return firstLine(servers.run("minio", "--version"))
                 + ": erasure code 2+1, which writes 1.5 copies; syncs by default";
+    }
+
+    /** Garage looks for peers and sends traces only if its file has sections for that. */
+    private String garage() throws IOException, InterruptedException {
+        String rpcSecret = S3Connection.randomHex(32);
+        for (int node = 0; node < NODES; node++) {
+            int port = FreePorts.next();
+            String rpc = address(FreePorts.next());
+            Files.writeString(servers.home.resolve(garageFile(node)), """
+                    metadata_dir = "n%d/meta"
+                    data_dir = "n%d/data"
+                    replication_factor = %d
+                    metadata_fsync = true
+                    data_fsync = true
+                    block_size = "8MiB"
+                    compression_level = "none"
+                    rpc_secret = "%s"
+                    rpc_bind_addr = "%s"
+                    rpc_public_addr = "%s"
+                    [s3_api]
+                    s3_region = "%s"
+                    api_bind_addr = "%s"
+                    """.formatted(
+                            node, node, NODES, rpcSecret, rpc, rpc, S3Connection.REGION, address(port)));
+            // By default, it logs each request.
+            servers.start(port, Map.of("RUST_LOG", "warn"), List.of("garage", "-c", garageFile(node), "server"));
+        }
+        for (int node = 0; node < NODES; node++) {
+            int number = node;
+            servers.await(() -> runGarage(number, "status"));
+            String peer = runGarage(node, "node", "id", "--quiet");
+            if (node > 0) {
+                runGarage(0, "node", "connect", peer);
+            }
+            String id = peer.substring(0, peer.indexOf('@'));
+            servers.await(() -> runGarage(0, "layout", "assign", "--zone=n" + number, "--capacity=1TB", id));
+        }
+        runGarage(0, "layout", "apply", "--version=1");
+        servers.await(() -> runGarage(0, "key", "import", "--yes", KEY_ID, SECRET));
+        servers.await(() -> runGarage(0, "key", "allow", "--create-bucket", KEY_ID));
+        return firstLine(runGarage(0, "--version"))
+                + ": three copies, fsync of data and metadata, blocks of 8 MiB, no compression";
+    }
+
+    /** The user's variables would override the file, and could name another cluster. */
+    private String runGarage(int node, String... arguments) throws IOException, InterruptedException {
+        Stream<String> program = Stream.of(
+                "env", "-i", "PATH=" + System.getenv("PATH"), "RUST_LOG=error", "garage", "-c", garageFile(node));
+        return servers.run(Stream.concat(program, Stream.of(arguments)).toArray(String[]::new));
+    }
+
+    private static String garageFile(int node) {
+        return "n" + node + ".toml";
     }
 
     private String seaweedFs() throws IOException, InterruptedException {
