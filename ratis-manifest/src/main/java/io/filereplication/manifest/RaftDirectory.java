@@ -1,9 +1,11 @@
 package io.filereplication.manifest;
 
 import io.filereplication.FilePath;
+import io.filereplication.disk.Trees;
 import io.filereplication.workaround.LogSegments;
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.file.DirectoryIteratorException;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -144,7 +146,7 @@ public final class RaftDirectory {
     public static List<Path> snapshotPlaces(Path directory) throws IOException {
         List<Path> places = list(directory, "{sm,sm.tmp*}");
         Path shipping = directory.resolve(FilePath.RESERVED_SEGMENT);
-        if (Files.exists(shipping.resolve("installing"))) {
+        if (Trees.exists(shipping.resolve("installing"))) {
             places.addAll(list(shipping, "{downloaded,replaced}"));
         }
         return places;
@@ -153,9 +155,11 @@ public final class RaftDirectory {
     /** Returns the entries that match {@code glob}, sorted; none if the directory does not exist. */
     public static List<Path> list(Path directory, String glob) throws IOException {
         List<Path> found = new ArrayList<>();
-        if (Files.isDirectory(directory)) {
+        if (Trees.isDirectory(directory)) {
             try (DirectoryStream<Path> entries = Files.newDirectoryStream(directory, glob)) {
                 entries.forEach(found::add);
+            } catch (DirectoryIteratorException e) {
+                throw new IOException("Cannot list " + directory, e.getCause());
             }
         }
         found.sort(null);

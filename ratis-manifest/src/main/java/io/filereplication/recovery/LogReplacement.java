@@ -67,7 +67,8 @@ final class LogReplacement {
      * their commit.
      */
     void discard() throws IOException {
-        if (hasStagedFiles() && !isUnfinished()) {
+        // Unlike isUnfinished, this check throws after an error, which must not cost the committed files.
+        if (hasStagedFiles() && (!Trees.exists(staged.resolve(META)) || Trees.exists(current.resolve(META)))) {
             Trees.delete(staged);
             DurableFiles.LOCAL.sync(current);
         }
@@ -110,7 +111,7 @@ final class LogReplacement {
         DurableFiles.LOCAL.syncAll(
                 meta, snapshots, staged, current, aside(at.getIndex()), directory, directory.resolve(".."));
         move(meta, staged.resolve(META));
-        if (Files.exists(current.resolve(META))) {
+        if (Trees.exists(current.resolve(META))) {
             move(current.resolve(META), oldCurrent.resolve(META));
         }
     }
@@ -131,14 +132,14 @@ final class LogReplacement {
     void finish(CheckedConsumer<Path, IOException> trust) throws IOException {
         List<Path> snapshots = RaftDirectory.list(staged.resolve(SNAPSHOTS), "snapshot.*");
         if (!snapshots.isEmpty()) {
-            if (Files.exists(staged.resolve(TRUST))) {
+            if (Trees.exists(staged.resolve(TRUST))) {
                 trust.accept(snapshots.get(0));
                 afterStep.run();
             }
             moveOldLog(lastAside());
             move(staged.resolve(SNAPSHOTS), directory.resolve(SNAPSHOTS));
         }
-        if (Files.exists(staged.resolve(CONFIGURATION))) {
+        if (Trees.exists(staged.resolve(CONFIGURATION))) {
             move(staged.resolve(CONFIGURATION), current.resolve(CONFIGURATION));
         }
         move(staged.resolve(META), current.resolve(META));

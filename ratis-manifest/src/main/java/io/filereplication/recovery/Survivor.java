@@ -11,6 +11,7 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.Names;
+import io.filereplication.disk.Trees;
 import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
@@ -125,7 +126,7 @@ public final class Survivor implements AutoCloseable {
         requireDirectory(
                 "Raft directory", directory.resolveSibling(".").normalize().toAbsolutePath());
         lock();
-        if (!Files.exists(directory) && Files.isDirectory(RaftDirectory.removed(directory))) {
+        if (!Trees.exists(directory) && Trees.isDirectory(RaftDirectory.removed(directory))) {
             throw new IOException("The file group was removed from this server, and its log is in "
                     + RaftDirectory.removed(directory)
                     + ": start the server, which brings the group back. Recover only if it then has no quorum");
@@ -350,7 +351,7 @@ public final class Survivor implements AutoCloseable {
     /** The storage root comes first, because only its lock is safe to try within the process of a running node. */
     private void lock() throws IOException {
         requireDirectory("storage root", storageRoot);
-        if (disk == null && Files.isDirectory(storageRoot.resolve(Names.OWN))) {
+        if (disk == null && Trees.isDirectory(storageRoot.resolve(Names.OWN))) {
             try {
                 disk = LocalDisk.open(storageRoot);
             } catch (StorageException e) {
@@ -360,7 +361,7 @@ public final class Survivor implements AutoCloseable {
             }
         }
         Path lockFile = directory.resolve("in_use.lock");
-        if (raftLock == null && Files.exists(lockFile)) {
+        if (raftLock == null && Trees.exists(lockFile)) {
             raftLock = FileChannel.open(lockFile, StandardOpenOption.WRITE);
             try {
                 if (raftLock.tryLock() == null) {
@@ -377,7 +378,7 @@ public final class Survivor implements AutoCloseable {
     }
 
     private static void requireDirectory(String what, Path path) throws IOException {
-        if (!Files.isDirectory(path)) {
+        if (!Trees.isDirectory(path)) {
             throw new IOException("The " + what + " " + path
                     + " does not exist: use the settings of the node. If the directory is lost, create an empty one");
         }

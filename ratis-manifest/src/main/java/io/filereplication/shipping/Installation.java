@@ -108,7 +108,7 @@ final class Installation {
         }
         makeDirectories(home.own());
         Path recorded = home.own().resolve(DIRECTORIES);
-        if (!Files.exists(recorded)) {
+        if (!Trees.exists(recorded)) {
             return new Installation(storage, home, home, log);
         }
         List<String> paths = Files.readAllLines(recorded);
@@ -162,7 +162,7 @@ final class Installation {
      */
     void onGroupRemoved() {
         try {
-            if (!directory.equals(markers) && !Files.exists(installing)) {
+            if (!directory.equals(markers) && !Trees.exists(installing)) {
                 deleteWork();
             }
         } catch (IOException | UncheckedIOException e) {
@@ -177,7 +177,7 @@ final class Installation {
     }
 
     private static @Nullable SnapshotId read(Path marker) throws IOException {
-        if (!Files.exists(marker)) {
+        if (!Trees.exists(marker)) {
             return null;
         }
         String text = Files.readString(marker, StandardCharsets.US_ASCII).strip();
@@ -231,13 +231,13 @@ final class Installation {
 
     /** Gives the downloaded files to the state machine. Does nothing if it has them already. */
     void exchange() throws IOException {
-        if (!Files.isDirectory(downloaded)) {
+        if (!Trees.isDirectory(downloaded)) {
             return;
         }
-        if (Files.isDirectory(stateMachine)) {
-            if (!Files.exists(replaced)) {
+        if (Trees.isDirectory(stateMachine)) {
+            if (!Trees.exists(replaced)) {
                 Files.move(stateMachine, replaced, StandardCopyOption.ATOMIC_MOVE);
-            } else if (isEmpty(stateMachine)) {
+            } else if (names(stateMachine).isEmpty()) {
                 Files.delete(stateMachine);
             } else {
                 throw new IOException("An interrupted installation left the old files in " + replaced
@@ -261,12 +261,6 @@ final class Installation {
         }
     }
 
-    private static boolean isEmpty(Path path) throws IOException {
-        try (Stream<Path> files = Files.list(path)) {
-            return files.findAny().isEmpty();
-        }
-    }
-
     /**
      * The failure that stops the node. The leader counts the snapshot as installed here, so an older state must not go
      * on.
@@ -280,7 +274,7 @@ final class Installation {
     /** The state machine has loaded the snapshot. The next one may be installed now. */
     void loaded() throws IOException {
         gatherOtherFiles();
-        if (Files.exists(gathered)) { // also if a killed process has moved the files
+        if (Trees.exists(gathered)) { // also if a killed process has moved the files
             DurableFiles.LOCAL.syncAll(gathered, directory);
         }
         DurableFiles.LOCAL.move(installing, installed);
@@ -319,10 +313,11 @@ final class Installation {
         return VARYING.matcher(name.replaceFirst("(\\.md5|\\.tmp)+$", "")).replaceAll("#");
     }
 
-    /** The names in a directory; none if it cannot be read. */
-    static List<String> names(Path in) {
-        String[] names = in.toFile().list();
-        return names == null ? List.of() : List.of(names);
+    /** The names in a directory; none if it does not exist. */
+    static List<String> names(Path in) throws IOException {
+        try (Stream<Path> files = Trees.isDirectory(in) ? Files.list(in) : Stream.empty()) {
+            return files.map(file -> String.valueOf(file.getFileName())).toList();
+        }
     }
 
     /**
@@ -330,8 +325,8 @@ final class Installation {
      * earlier process has downloaded: if it is still needed, the download links its files again.
      */
     void discardReplaced() throws IOException {
-        if (!Files.exists(installing)) {
-            if (Files.exists(gathered)) { // needs no sync, because each start repeats it
+        if (!Trees.exists(installing)) {
+            if (Trees.exists(gathered)) { // needs no sync, because each start repeats it
                 discard(saved);
                 Files.move(gathered, saved, StandardCopyOption.ATOMIC_MOVE);
             }
@@ -341,9 +336,9 @@ final class Installation {
     }
 
     private void discard(Path old) throws IOException {
-        if (Files.exists(old)) {
+        if (Trees.exists(old)) {
             Path free = directory.resolve(DISCARDED + 1);
-            for (int i = 2; Files.exists(free); i++) {
+            for (int i = 2; Trees.exists(free); i++) {
                 free = directory.resolve(DISCARDED + i);
             }
             Files.move(old, free, StandardCopyOption.ATOMIC_MOVE);

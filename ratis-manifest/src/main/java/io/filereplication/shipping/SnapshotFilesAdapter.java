@@ -183,7 +183,7 @@ final class SnapshotFilesAdapter implements ApplicationState {
         }
     }
 
-    private static boolean hasSingleFileSnapshot(Path directory) {
+    private static boolean hasSingleFileSnapshot(Path directory) throws IOException {
         return Installation.names(directory).stream()
                 .anyMatch(SimpleStateMachineStorage.SNAPSHOT_REGEX.asMatchPredicate());
     }

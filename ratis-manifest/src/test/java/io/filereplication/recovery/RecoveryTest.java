@@ -264,6 +264,21 @@ class RecoveryTest {
         assertThat(contents()).isEqualTo(before);
     }
 
+    /** A loop of links gives an error even to root. */
+    @ParameterizedTest
+    @ValueSource(strings = {"", ".filereplication", ".filereplication/kept"})
+    void aStorageRootThatCannotBeReadIsRejected(String name) throws IOException {
+        Path unreadable = home.resolve("n1/files").resolve(name);
+        Files.move(unreadable, home.resolve("away"));
+        Files.createSymbolicLink(unreadable, unreadable);
+
+        assertThatThrownBy(() -> n1().recover())
+                .isInstanceOf(IOException.class)
+                .hasMessageContaining(unreadable.toString())
+                .hasMessageNotContaining("create an empty one");
+        assertThat(RaftDirectory.list(logOf(home), "before-recovery-*")).isEmpty();
+    }
+
     @Test
     void aCrashAtAnyStepLeavesTheOldOrTheNewState() throws IOException {
         RecoveryReport old = n1().previewRecovery();

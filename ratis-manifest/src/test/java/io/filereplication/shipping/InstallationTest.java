@@ -10,6 +10,7 @@ import io.filereplication.log.NodeLog;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.util.UUID;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.server.RaftServerConfigKeys.Log.CorruptionPolicy;
@@ -168,6 +169,32 @@ class InstallationTest {
         assertFinishes();
 
         assertThat(Installation.names(saved)).containsExactlyInAnyOrder("journal", "notes");
+    }
+
+    /** A loop of links gives an error even to root. */
+    @Test
+    void anErrorWhileTheOldFilesAreListedFailsTheInstallationAndTheNextStartSavesThem() throws IOException {
+        Files.writeString(own.resolve("journal"), "of the application");
+        Installation failing = installation();
+        failing.begin(SNAPSHOT, MEMBERS);
+        failing.exchange();
+        Path away = Files.move(failing.replaced, root.resolve("away"));
+        Files.createSymbolicLink(failing.replaced, failing.replaced);
+
+        assertThatThrownBy(failing::loaded).isInstanceOf(IOException.class);
+        Files.move(away, failing.replaced, StandardCopyOption.REPLACE_EXISTING);
+
+        assertFinishes();
+        assertThat(directory.resolve("other-files/journal")).hasContent("of the application");
+    }
+
+    @Test
+    void aMarkerThatCannotBeReadDoesNotDiscardTheDownload() throws IOException {
+        Files.createSymbolicLink(directory.resolve("installing"), Path.of("installing"));
+
+        assertThatThrownBy(() -> installation().resume()).isInstanceOf(IOException.class);
+        assertThatThrownBy(() -> installation().discardReplaced()).isInstanceOf(IOException.class);
+        assertThat(directory.resolve("downloaded/state")).hasContent("new");
     }
 
     @Test

@@ -13,9 +13,34 @@ import java.util.Set;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** Fills, walks and deletes directory trees. Follows no link, and keeps no list in memory. Each method blocks. */
+/** Fills, walks and deletes directory trees. These follow no link, and keeps no list in memory. Each method blocks. */
 public final class Trees {
     private Trees() {}
+
+    /** Like {@link Files#exists}, but throws every error except "no such file", instead of returning false. */
+    public static boolean exists(Path path) throws IOException {
+        return attributes(path) != null;
+    }
+
+    /** Like {@link Files#isDirectory}, but throws as {@link #exists} does. */
+    public static boolean isDirectory(Path path) throws IOException {
+        BasicFileAttributes seen = attributes(path);
+        return seen != null && seen.isDirectory();
+    }
+
+    private static @Nullable BasicFileAttributes attributes(Path path) throws IOException {
+        try {
+            return Files.readAttributes(path, BasicFileAttributes.class);
+        } catch (NoSuchFileException e) {
+            return null;
+        } catch (IOException e) {
+            Path above = path.getParent();
+            if (above == null || isDirectory(above)) {
+                throw e;
+            }
+            return null; // ENOTDIR has no exception type
+        }
+    }
 
     /** A step of {@link #walk}. */
     @FunctionalInterface

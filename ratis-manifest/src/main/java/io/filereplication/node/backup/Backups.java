@@ -110,9 +110,10 @@ public final class Backups {
                         Matcher name = NAME.matcher(String.valueOf(each.getFileName()));
                         return name.matches() && name.group(2).equals(state.suffix) && time(each) != null;
                     })
-                    // Links are followed only to read a backup.
+                    // Links are followed only to read a backup. One that gives an error is named, or a restore would
+                    // take an older one.
                     .filter(each -> state == State.COMPLETE
-                            ? Files.isDirectory(each)
+                            ? Files.isDirectory(each) || !(Files.exists(each) || Files.notExists(each))
                             : Files.isDirectory(each, LinkOption.NOFOLLOW_LINKS))
                     .limit(MAX_BACKUPS + 1)
                     .sorted()
