@@ -384,9 +384,11 @@ public interface FileReplication {
      *
      * <p>A file stays in the trash for {@code file.replication.trash.time}, a day by default. The oldest files leave
      * earlier if the trash exceeds {@code file.replication.trash.size} or a new file needs the space. Hidden files and
-     * the old paths of moves never enter it.
+     * the old paths of moves never enter it. If a list of the trash is damaged, its files are omitted, which is logged.
+     * An interrupt does not shorten the result, and the thread keeps its flag.
      *
      * @throws IllegalStateException if this node is closed
+     * @throws java.io.UncheckedIOException if the disk fails to read the trash
      */
     List<DeletedFile> deleted(String prefix);
 
@@ -400,6 +402,7 @@ public interface FileReplication {
      * }</pre>
      *
      * @throws IllegalStateException if this node is closed
+     * @throws java.io.UncheckedIOException if the disk fails to read the trash
      */
     default List<DeletedFile> versions(String prefix) {
         return deleted(prefix);

@@ -424,8 +424,9 @@ public final class LocalFileReplication extends Writes {
         boolean isThere = true;
         boolean whole;
         try {
+            // Before the hash, because a file that gets its path after the hash has found none is not damaged.
+            isThere = store.exists(entry.path());
             whole = store.verify(entry, bytesPerSecond) == PullStore.Presence.HERE;
-            isThere = whole || store.exists(entry.path());
         } catch (StorageException e) {
             if (e.kind() == StorageException.Kind.INTERRUPTED) {
                 throw new InterruptedException("Verifying " + entry.version() + " was interrupted");
@@ -491,16 +492,18 @@ public final class LocalFileReplication extends Writes {
 
     @Override
     public List<DeletedFile> deleted(String prefix) {
-        return collect(streamDeleted(prefix));
+        return collect(() -> streamDeleted(prefix));
     }
 
-    private List<DeletedFile> collect(Stream<DeletedFile> inTrash) {
-        List<DeletedFile> files = inTrash.toList();
-        requireOpen("list the trash");
-        return files;
+    private List<DeletedFile> collect(Supplier<Stream<DeletedFile>> inTrash) {
+        try {
+            return inTrash.get().toList();
+        } finally {
+            requireOpen("list the trash");
+        }
     }
 
-    /** Like {@link #deleted}, but needs little heap. */
+    /** Like {@link #deleted}, but needs little heap. Closing the stream throws if it has passed a damaged list. */
     public Stream<DeletedFile> streamDeleted(String prefix) {
         prefixes.check(prefix);
         Set<DeletedFile> displaced = Set.copyOf(store.displaced());
@@ -510,7 +513,7 @@ public final class LocalFileReplication extends Writes {
 
     @Override
     public List<DeletedFile> versions(String prefix) {
-        return collect(streamVersions(prefix));
+        return collect(() -> streamVersions(prefix));
     }
 
     /** Like {@link #versions}, but needs little heap. */

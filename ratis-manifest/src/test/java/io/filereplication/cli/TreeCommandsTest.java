@@ -2,7 +2,9 @@ package io.filereplication.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assumptions.assumeThat;
+import static org.awaitility.Awaitility.await;
 
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ControlSocket;
 import io.filereplication.node.control.ExitCode;
@@ -85,6 +87,38 @@ class TreeCommandsTest {
 
     private static List<String> below(String prefix) {
         return USUAL.stream().map(name -> prefix + name).toList();
+    }
+
+    /** Emptying a part of the trash ends the round, so the deleted file gets a directory of the trash. */
+    private void putAndTrash(String path) throws IOException {
+        ask("put", Files.writeString(work.resolve("source"), path).toString(), path)
+                .succeeds();
+        ask("rm", path).succeeds();
+        ask("put", work.resolve("source").toString(), "scratch").succeeds();
+        ask("rm", "scratch").succeeds();
+        ask("trash", "empty", "scratch", "--yes").succeeds();
+    }
+
+    @Test
+    void aRestoreBesideADamagedListOfTheTrashRestoresTheRestAndSaysThatItIsIncomplete() throws Exception {
+        ask("trash", "empty", "--yes").succeeds();
+        Path trash = home.resolve("files/.filereplication/trash");
+        putAndTrash("damaged/a");
+        Path list = await().atMost(TIMEOUT)
+                .until(() -> RaftDirectory.list(trash, "*"), found -> found.size() == 1)
+                .get(0)
+                .resolve("list");
+        putAndTrash("damaged/b");
+        Files.writeString(list, "this is not a list");
+
+        Said restore = ask("restore", "damaged/");
+
+        assertThat(restore.code()).isEqualTo(ExitCode.NOT_FOUND.number());
+        assertThat(restore.err()).contains("incomplete", "list is damaged");
+        assertThat(paths("damaged/")).containsExactly("damaged/b");
+        assertThat(ask("restore", "--list").err()).contains("incomplete");
+        ask("trash", "empty", "--yes").succeeds();
+        assertThat(ask("restore", "--list").succeeds().err()).doesNotContain("incomplete");
     }
 
     @Test

@@ -12,6 +12,7 @@ import io.filereplication.TooFewCopiesException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.log.Reasons;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.ReadableByteChannel;
 import java.util.ArrayList;
@@ -99,6 +100,11 @@ final class Calls {
             }
             kernel.note("call failed", 0);
             kernel.trace().comment(name + " on " + node + ": " + e);
+        } catch (UncheckedIOException e) {
+            if (!(e.getCause().getCause() instanceof StorageException)) {
+                throw e;
+            }
+            kernel.note("call failed", 0); // the disk has failed during a listing of the trash
         } catch (IllegalStateException e) {
             // A listing fails if its node closes meanwhile, because it may be incomplete.
             if (!life.isClosing() || !String.valueOf(e.getMessage()).startsWith("Cannot list the trash")) {

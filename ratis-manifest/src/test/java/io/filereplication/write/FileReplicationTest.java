@@ -30,6 +30,7 @@ import io.filereplication.client.OneNodesFiles;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.manifest.Change;
 import io.filereplication.pull.PullNumber;
+import io.filereplication.store.StoreFixture;
 import io.filereplication.time.ThreadScheduler;
 import io.filereplication.view.PendingView;
 import io.filereplication.write.FakeLog.Fate;
@@ -622,6 +623,30 @@ final class FileReplicationTest {
 
         node.storage.remove(A);
         assertThat(node.files.verify(node.files.get(A), 0)).isEqualTo(FileReplication.Verified.MISSING);
+    }
+
+    @Test
+    void verifyNeverReportsAFileAsDamagedThatIsPublishedDuringTheCall() throws Exception {
+        boolean wasPublished = true;
+        for (int look = 1; wasPublished; look++) {
+            FilePath path = FilePath.of("file" + look);
+            registerElsewhere(path, "intact");
+            FileEntry entry = node.files.get(path);
+            node.local.keep(List.of(StoreFixture.receive(node.local, entry, StoreFixture.bytes("intact"))));
+            int[] left = {look};
+            node.storage.failWhen(StorageException.Kind.FAILED, step -> {
+                if (step.endsWith(" " + path) && --left[0] == 0) {
+                    node.local.publish(List.of(entry));
+                }
+                return false;
+            });
+
+            assertThat(node.files.verify(entry, 0))
+                    .as("before look %d", look)
+                    .isIn(FileReplication.Verified.WHOLE, FileReplication.Verified.MISSING);
+            wasPublished = node.local.isPublished(entry);
+            assertThat(wasPublished).isEqualTo(left[0] <= 0);
+        }
     }
 
     @Test

@@ -68,7 +68,7 @@ import org.slf4j.LoggerFactory;
  * files in one place, where older builds find them too. In one flat directory, an old list could delete the file of a
  * later delete.
  *
- * <p>Thread-safe. Readers take no lock.
+ * <p>Thread-safe. Readers take no lock, except to retry a directory that could not be read.
  */
 public final class Trash {
     public static final int BATCH_FILES = 10_000;
@@ -107,8 +107,8 @@ public final class Trash {
      */
     private final Set<Long> outdated = ConcurrentHashMap.newKeySet();
 
-    /** Directories whose list could not be read at the start. */
-    private final Set<Long> unreadable = ConcurrentHashMap.newKeySet();
+    /** Directories whose list could not be read at the start, with the last failure. */
+    private final Map<Long, StorageException> unreadable = new ConcurrentSkipListMap<>();
 
     private final AtomicBoolean isDropDue = new AtomicBoolean();
     private final AtomicLong earlyFiles = new AtomicLong();
@@ -164,7 +164,7 @@ public final class Trash {
             try {
                 update(number, TrashBatch.read(disk, number));
             } catch (StorageException e) {
-                unreadable.add(number);
+                unreadable.put(number, e);
                 log.warn(
                         LOG,
                         "cannot restore the files in {}, which stay until they can be read or the whole trash is emptied. {}",
@@ -174,12 +174,17 @@ public final class Trash {
         }
     }
 
-    private boolean tryAgain(long number) {
-        try {
-            update(number, TrashBatch.read(disk, number));
-            return true;
-        } catch (StorageException e) {
-            return false; // the start has logged it
+    private void retryUnreadable() {
+        for (long number : unreadable.keySet()) {
+            changing.lock();
+            try {
+                update(number, TrashBatch.read(disk, number));
+                unreadable.remove(number);
+            } catch (StorageException e) {
+                unreadable.put(number, e); // the start has logged it
+            } finally {
+                changing.unlock();
+            }
         }
     }
 
@@ -200,16 +205,22 @@ public final class Trash {
 
     /**
      * Lists the files whose paths begin with {@code prefix}, merged with those that are {@code waiting} to come here.
+     * Throws {@link java.io.UncheckedIOException} as soon as the disk fails. The stream passes a damaged list, and then
+     * throws that exception only if it is closed.
      */
     public Stream<DeletedFile> list(String prefix, Stream<DeletedFile> waiting) {
         List<DeletedFile> some =
                 waiting.filter(file -> file.entry().path().startsWith(prefix)).toList();
-        return StreamSupport.stream(new TrashListing(disk, log, prefix, some, List.copyOf(batches.values())), false);
+        retryUnreadable();
+        Map<Long, StorageException> failures = new TreeMap<>(unreadable);
+        TrashListing listing = new TrashListing(disk, log, prefix, some, List.copyOf(batches.values()));
+        failures.forEach(listing::failed);
+        return StreamSupport.stream(listing, false).onClose(listing::requireComplete);
     }
 
     public boolean has(FileEntry entry) throws StorageException {
         for (Place place : places(entry)) {
-            if (disk.mayBeFile(place.onDisk())) {
+            if (disk.stat(place.onDisk()) != null) {
                 return true;
             }
         }
@@ -361,7 +372,7 @@ public final class Trash {
      */
     public Disk.@Nullable Reader open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         for (Place place : places(path, sha256, sizeBytes, null)) {
-            Disk.Reader in = disk.mayBeFile(place.onDisk()) ? disk.read(place.onDisk()) : null;
+            Disk.Reader in = disk.read(place.onDisk());
             if (in == null) {
                 continue;
             }
@@ -439,9 +450,9 @@ public final class Trash {
      */
     public void expire() throws StorageException {
         maxBytes = limits.maxBytes(disk.space().totalBytes());
+        retryUnreadable();
         changing.lock();
         try {
-            unreadable.removeIf(this::tryAgain);
             if (!batches.isEmpty()) {
                 batches.keySet().retainAll(Set.copyOf(TrashBatch.numbers(disk)));
                 verified.keySet().retainAll(batches.keySet());
@@ -660,8 +671,9 @@ public final class Trash {
         batches.remove(number);
         verified.remove(number);
         disk.delete(TrashBatch.place(number, TrashBatch.LIST));
-        if (!disk.delete(TrashBatch.directory(number)) && !disk.isFree(TrashBatch.directory(number))) {
-            throw new StorageException(TrashBatch.directory(number) + " has files that its list does not name");
+        if (!disk.delete(TrashBatch.directory(number)) && disk.stat(TrashBatch.directory(number)) != null) {
+            throw new StorageException(
+                    TrashList.DAMAGED, TrashBatch.directory(number) + " has files that its list does not name");
         }
         disk.sync(Names.TRASH);
     }

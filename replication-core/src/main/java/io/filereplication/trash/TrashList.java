@@ -18,6 +18,9 @@ import java.util.List;
  * <p>Not thread-safe. No file stays open between calls, so any number of lists can be merged.
  */
 final class TrashList {
+    /** The kind of failure after which a retry does not help, because the bytes are wrong. */
+    static final StorageException.Kind DAMAGED = StorageException.Kind.CHANGED;
+
     private static final long MAGIC = 0x4652545241534831L;
     private static final int VERSION = 1;
     private static final int HEADER_BYTES = Long.BYTES + Integer.BYTES;
@@ -99,14 +102,35 @@ final class TrashList {
             throw unreadable();
         }
         ByteBuffer bytes = ByteBuffer.allocate(count);
-        if (!RecordCodec.fill(in, bytes, position)) {
+        if (!fill(in, bytes)) {
             throw unreadable();
         }
         position += count;
         return bytes.flip();
     }
 
+    /** Reads even if the thread is interrupted. The interrupt flag is set again on return. */
+    private boolean fill(Disk.Reader in, ByteBuffer bytes) throws StorageException {
+        boolean wasInterrupted = false;
+        try {
+            while (true) {
+                try {
+                    return RecordCodec.fill(in, bytes.clear(), position);
+                } catch (StorageException e) {
+                    if (e.kind() != StorageException.Kind.INTERRUPTED || !Thread.interrupted()) {
+                        throw e;
+                    }
+                    wasInterrupted = true;
+                }
+            }
+        } finally {
+            if (wasInterrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
+    }
+
     private StorageException unreadable() {
-        return new StorageException(name + " is damaged, or comes from a newer build");
+        return new StorageException(DAMAGED, name + " is damaged, or comes from a newer build");
     }
 }

@@ -7,6 +7,8 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
+import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.Deque;
@@ -36,6 +38,8 @@ final class TrashListing extends Spliterators.AbstractSpliterator<DeletedFile> {
     private final PriorityQueue<Cursor> cursors = new PriorityQueue<>(Comparator.comparing(cursor -> cursor.path));
     /** The remaining versions of the current path. */
     private final Deque<DeletedFile> versions = new ArrayDeque<>();
+
+    private @Nullable IOException damage;
 
     /** {@code waiting} are the files with this prefix that are still in {@code kept/}. */
     TrashListing(Disk disk, NodeLog log, String prefix, List<DeletedFile> waiting, List<TrashBatch> batches) {
@@ -87,6 +91,26 @@ final class TrashListing extends Spliterators.AbstractSpliterator<DeletedFile> {
         latest.values().stream().sorted(byTime).forEachOrdered(versions::add);
     }
 
+    /** Fails the listing, unless the directory's list is damaged, which must not block the other files for ever. */
+    void failed(long number, StorageException cause) {
+        IOException failure = new IOException(
+                "Cannot list the trash completely. " + cause.getMessage() + ". Use another node, or delete "
+                        + TrashBatch.directory(number) + " from the storage root to give up its files",
+                cause);
+        if (cause.kind() != TrashList.DAMAGED) {
+            throw new UncheckedIOException(failure.getMessage(), failure);
+        }
+        log.failure(LOG, "cannot list a part of the trash", cause);
+        damage = failure;
+    }
+
+    /** Throws if the listing has passed a damaged list. */
+    void requireComplete() {
+        if (damage != null) {
+            throw new UncheckedIOException(damage.getMessage(), damage);
+        }
+    }
+
     /** A position in one list. The list is first read when the merge reaches its first path. */
     private final class Cursor {
         private final long number;
@@ -109,7 +133,7 @@ final class TrashListing extends Spliterators.AbstractSpliterator<DeletedFile> {
                 }
             } catch (StorageException e) {
                 list = null;
-                log.failure(LOG, "cannot list a part of the trash", e);
+                failed(number, e);
             }
             if (!read.isEmpty()) {
                 path = read.element().entry().path();
@@ -122,7 +146,7 @@ final class TrashListing extends Spliterators.AbstractSpliterator<DeletedFile> {
             for (DeletedFile file : files) {
                 int order = TrashBatch.compare(file.entry().path(), prefix);
                 isOver |= order > 0;
-                if (order == 0 && disk.mayBeFile(TrashBatch.place(number, Names.of(file.entry())))) {
+                if (order == 0 && disk.stat(TrashBatch.place(number, Names.of(file.entry()))) != null) {
                     read.add(file);
                 }
             }

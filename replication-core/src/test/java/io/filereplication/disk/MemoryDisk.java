@@ -209,6 +209,7 @@ public final class MemoryDisk implements Disk {
     private Predicate<String> unreadable = name -> false;
     private Predicate<String> blocked = name -> false;
     private @Nullable String unreachable;
+    private @Nullable Runnable beforeRead;
     private StorageException.Kind failure = StorageException.Kind.FAILED;
     private @Nullable Watcher watcher;
     private final List<String> uncached = new ArrayList<>();
@@ -513,6 +514,11 @@ public final class MemoryDisk implements Disk {
         unreachable = directory;
     }
 
+    /** Runs {@code hook} before each read of a {@link Reader}, which an interrupt then aborts, as on a real disk. */
+    public synchronized void beforeRead(Runnable hook) {
+        beforeRead = hook;
+    }
+
     /** Blocks the names that {@code which} accepts, as a symbolic link or a directory without write permission does. */
     public synchronized void block(Predicate<String> which) {
         blocked = which;
@@ -804,6 +810,22 @@ public final class MemoryDisk implements Disk {
         return node == null ? null : new Seen(node.isDirectory ? Kind.DIRECTORY : Kind.FILE, node.stamp());
     }
 
+    /**
+     * Like the real disk, takes an error for a free name, but only in the store's own directory. A switch accepts that
+     * risk for its target, whose rename would fail too if the error lasted.
+     */
+    @Override
+    public boolean isFree(String name) throws StorageException {
+        try {
+            return stat(name) == null;
+        } catch (StorageException e) {
+            if (!name.startsWith(Names.OWN)) {
+                throw e;
+            }
+            return true;
+        }
+    }
+
     @Override
     public synchronized void requireChangeable(String name, Set<String> writable) throws StorageException {
         alive();
@@ -1065,6 +1087,12 @@ public final class MemoryDisk implements Disk {
                 alive();
                 if (!open.contains(this)) {
                     throw new IllegalStateException(name + " is closed");
+                }
+                if (beforeRead != null) {
+                    beforeRead.run();
+                    if (Thread.currentThread().isInterrupted()) {
+                        throw new StorageException(StorageException.Kind.INTERRUPTED, "Interrupted: read " + name);
+                    }
                 }
                 return copy(file, target, position);
             }

@@ -22,6 +22,7 @@ import io.filereplication.store.LocalFiles.TrashStatus;
 import io.filereplication.store.PromiseResult.Promised;
 import io.filereplication.store.PullStore.Evidence;
 import io.filereplication.trash.TrashLimits;
+import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
@@ -862,11 +863,92 @@ final class TrashTest {
         disk = disk.kill();
         disk.failReads(name -> name.endsWith("/list"));
         start();
-        assertThat(listed()).isEmpty();
+        assertThatThrownBy(this::listed).isInstanceOf(UncheckedIOException.class);
         disk.failReads(name -> false);
         store.collect();
 
+        assertThat(store.trash().files()).isEqualTo(1);
         assertThat(listed()).containsExactly("a");
+    }
+
+    /** A restore would otherwise choose an older version, or omit a file. */
+    @ParameterizedTest
+    @ValueSource(strings = {"open .*/trash/2/list", "stat .*/trash/2/.*-.*"})
+    void aListingFailsIfTheDiskFailsToReadAPartThatMayHaveItsPaths(String failing) throws Exception {
+        putAndDelete("other", SMALL);
+        runCollection();
+        putAndDelete("d/a", SMALL);
+        runCollection();
+        disk.failWhen(StorageException.Kind.FAILED, step -> step.matches(failing));
+
+        assertThatThrownBy(() -> store.deleted("d/").toList())
+                .isInstanceOf(UncheckedIOException.class)
+                .hasMessageContaining(Names.TRASH + "/2");
+        assertThat(store.deleted("other").toList()).hasSize(1);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aListingPassesADamagedListAndReportsItAtItsClose(boolean isRestarted) throws Exception {
+        putAndDelete("a", SMALL);
+        runCollection();
+        putAndDelete("b", SMALL);
+        runCollection();
+        disk.rot(Names.TRASH + "/1/list", 40);
+        if (isRestarted) {
+            restart();
+        }
+
+        Stream<String> listing =
+                store.deleted("").map(file -> file.entry().path().value());
+
+        assertThat(listing.toList()).containsExactly("b");
+        assertThatThrownBy(listing::close).hasMessageContaining(Names.TRASH + "/1/list is damaged");
+    }
+
+    @Test
+    void aFileOfTheTrashIsNotDeniedAfterAnError() throws Exception {
+        FileEntry entry = putAndDelete("a", SMALL);
+        runCollection();
+        disk.failBelow(Names.TRASH + "/1");
+
+        assertThatThrownBy(() -> store.isInTrash(entry)).isInstanceOf(StorageException.class);
+        assertThatThrownBy(() -> store.parts.trash().open(entry.path(), entry.sha256(), entry.sizeBytes()))
+                .isInstanceOf(StorageException.class);
+    }
+
+    @Test
+    void aFileDoesNotSkipTheTrashAfterAnError() throws Exception {
+        FileEntry entry = putAndDelete("a", SMALL);
+        disk.failWhen(StorageException.Kind.FAILED, ("stat " + Names.inKept(Names.of(entry)))::equals);
+        runCollection();
+        disk.failWhen(StorageException.Kind.FAILED, step -> false);
+
+        assertThat(listed()).containsExactly("a");
+    }
+
+    /** The interrupt arrives before the first read, or between any two reads of the list. */
+    @Test
+    void anInterruptNeitherShortensAListingNorGetsLost() throws Exception {
+        for (int i = 0; i < 40; i++) {
+            putAndDelete("file " + i, SMALL);
+        }
+        runCollection();
+        List<String> all = listed();
+        assertThat(onDisk()).hasSize(40);
+
+        for (int read = 1; read <= 5; read++) {
+            int[] left = {read};
+            disk.beforeRead(() -> {
+                if (--left[0] == 0) {
+                    Thread.currentThread().interrupt();
+                }
+            });
+            List<String> found = listed();
+
+            assertThat(Thread.interrupted()).as("read %d", read).isTrue();
+            assertThat(found).as("read %d", read).isEqualTo(all);
+        }
     }
 
     @Test

@@ -82,7 +82,10 @@ final class KeptRestore {
             checkRemovals(removals, listed, commit);
             int code = command.dryRun ? Commit.preview(splitter, command) : commit.runAll(splitter, command);
             report();
-            return unrestored.isEmpty() && outdated.isEmpty() ? code : ExitCode.NOT_FOUND.number();
+            if (!unrestored.isEmpty() || !outdated.isEmpty()) {
+                return ExitCode.NOT_FOUND.number();
+            }
+            return code == ExitCode.OK.number() ? listed.getCode() : code;
         }
     }
 

@@ -5,6 +5,7 @@ import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.DeletedProto;
@@ -181,7 +182,12 @@ public final class RestoreCommand extends ControlCommand {
     private int list(String prefix) throws CommandFailure, IOException {
         try (RemovalList removals = new RemovalList(this)) {
             KeptVersions versions = new KeptVersions(output.json ? this::printJson : removals::add);
-            DoneProto listed = requestVersions(prefix, versions);
+            DoneProto listed = requestVersions(prefix, reply -> {
+                if (reply.hasNotice()) {
+                    streams.notice(reply.getNotice());
+                }
+                versions.accept(reply);
+            });
             versions.end();
             removals.print(listed);
         }
@@ -189,7 +195,8 @@ public final class RestoreCommand extends ControlCommand {
         return ExitCode.OK.number();
     }
 
-    private DoneProto requestVersions(String prefix, KeptVersions versions) throws CommandFailure, IOException {
+    private DoneProto requestVersions(String prefix, ControlClient.Replies<IOException> versions)
+            throws CommandFailure, IOException {
         // Scripts pass the paths of --json to restore, which rejects a registered one without --replace.
         var all =
                 RequestProto.newBuilder().setVersions(VersionsProto.newBuilder().setPrefix(prefix));

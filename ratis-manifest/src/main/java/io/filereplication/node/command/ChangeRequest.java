@@ -46,6 +46,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -328,12 +329,13 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
         }
     }
 
-    private @Nullable DeletedFile lastDeleted(FilePath path) {
-        return group.localFiles()
-                .streamDeleted(path.value())
-                .takeWhile(file -> file.entry().path().equals(path))
+    private @Nullable DeletedFile lastDeleted(FilePath path) throws IOException {
+        Stream<DeletedFile> files = group.localFiles().streamDeleted(path.value());
+        DeletedFile last = files.takeWhile(file -> file.entry().path().equals(path))
                 .reduce((earlier, later) -> later)
                 .orElse(null);
+        var unused = conversation.endListing(files);
+        return last;
     }
 
     /**

@@ -23,6 +23,7 @@ import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import java.io.EOFException;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.channels.SocketChannel;
 import java.time.Duration;
 import java.util.Iterator;
@@ -157,8 +158,11 @@ final class Conversation {
         }
     }
 
-    /** Sends {@code files} with the registered entries of their paths, a few hundred entries per message. */
-    void deleted(Stream<DeletedFile> files, Function<FilePath, @Nullable FileEntry> registered) throws IOException {
+    /**
+     * Sends {@code files} with the registered entries of their paths, a few hundred entries per message. Returns the
+     * result of {@link #endListing}.
+     */
+    ExitCode deleted(Stream<DeletedFile> files, Function<FilePath, @Nullable FileEntry> registered) throws IOException {
         for (Iterator<DeletedFile> each = files.iterator(); each.hasNext(); ) {
             DeletedFilesProto.Builder reply = DeletedFilesProto.newBuilder();
             while (each.hasNext() && reply.getFilesCount() < ENTRIES_AT_ONCE) {
@@ -170,6 +174,18 @@ final class Conversation {
                 reply.addFiles(present == null ? message : message.setPresent(ManifestCodec.message(present)));
             }
             reply(ReplyProto.newBuilder().setDeleted(reply).build());
+        }
+        return endListing(files);
+    }
+
+    /** Closes a listing of the trash. If it has passed a damaged list, sends a notice and returns {@code NOT_FOUND}. */
+    ExitCode endListing(Stream<DeletedFile> files) throws IOException {
+        try {
+            files.close();
+            return ExitCode.OK;
+        } catch (UncheckedIOException e) {
+            notice("The result may be incomplete, or have an older version of a file. " + e.getMessage());
+            return ExitCode.NOT_FOUND;
         }
     }
 

@@ -23,6 +23,7 @@ import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.trash.TrashLimits;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -84,7 +85,7 @@ record RequestDispatcher(ReplicatedGroup group, String groupName, Path storageRo
             };
         } catch (IllegalArgumentException e) {
             throw ExitCode.USAGE.because(String.valueOf(e.getMessage()), e);
-        } catch (IOException | StorageException | ExecutionException e) {
+        } catch (IOException | UncheckedIOException | StorageException | ExecutionException e) {
             throw FailureTranslator.of(e);
         }
     }
@@ -112,8 +113,8 @@ record RequestDispatcher(ReplicatedGroup group, String groupName, Path storageRo
     }
 
     private DoneProto deleted(String prefix) throws IOException {
-        conversation.deleted(group.localFiles().streamDeleted(prefix), group.manifest()::get);
-        return Conversation.DONE;
+        ExitCode code = conversation.deleted(group.localFiles().streamDeleted(prefix), group.manifest()::get);
+        return Conversation.done(code, Map.of());
     }
 
     private DoneProto emptyTrash(String path) throws IOException, InterruptedException {

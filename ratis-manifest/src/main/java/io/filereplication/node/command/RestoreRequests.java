@@ -50,8 +50,8 @@ record RestoreRequests(ReplicatedGroup group, Conversation conversation) {
             awaitRemovals(request.getRestoredList());
             prefix = commonPrefix(request.getRestoredList());
         }
-        conversation.deleted(group.localFiles().streamVersions(prefix), group.manifest()::get);
-        return Conversation.done(ExitCode.OK, Map.of("one_time_per_removal", 1L));
+        ExitCode code = conversation.deleted(group.localFiles().streamVersions(prefix), group.manifest()::get);
+        return Conversation.done(code, Map.of("one_time_per_removal", 1L));
     }
 
     /**
