@@ -137,7 +137,8 @@ class MixedClusterIT {
     }
 
     /**
-     * One node after the other gets the new build, and then the old one again. Files are put and deleted all the time.
+     * One node after the other gets the new build, and then the old one again. Files are put and deleted all the time,
+     * and the members change while both builds run.
      */
     @Test
     void aGroupIsUpgradedAndGoesBackUnderLoad() throws Exception {
@@ -158,12 +159,26 @@ class MixedClusterIT {
                         start(node, next);
                         running.awaitWell(node);
                         load.awaitWritesOn(NODES);
+                        if (node.equals("n2")) {
+                            addAndRemoveAVoter(next.equals(present) ? "n4-new" : "n4-old", load);
+                        }
                     }
                 }
             }
 
             assertEachNodeHasTheWritesOf(load);
         }
+    }
+
+    /** The voter has the build of n1 and n2. It is added by n3, which has the other build, and removed by n1. */
+    private void addAndRemoveAVoter(String id, Load load) throws Exception {
+        commands.start(id, arguments("--join", "--peer", commands.peer(id)));
+        commands.await(id + " takes commands", () -> commands.on(id, "ls").code() == 0);
+        commands.on("n3", "member", "add", commands.peer(id), "--wait", "2m").succeeds();
+        load.awaitWritesOn(List.of("n1"));
+        commands.expectDeath(id); // A removed node may end by itself.
+        commands.on("n1", "member", "remove", id, "--wait", "2m").succeeds();
+        commands.stop(id);
     }
 
     /**

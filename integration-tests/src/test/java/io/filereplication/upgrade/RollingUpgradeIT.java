@@ -60,6 +60,45 @@ class RollingUpgradeIT {
         moveAndDeleteGroups(build("released.commit"));
     }
 
+    @Test
+    @Tag("long")
+    void aLostFileDoesNotBlockARemovalBesideAMemberOfTheNewestRelease() throws Exception {
+        Path released = build("newest.commit");
+        try (Commands running = new Commands(home)) {
+            commands = running;
+            Path present = commands.use(released);
+            moveWithoutALostFile("old1", released, "new2", present);
+            moveWithoutALostFile("new1", present, "old2", released);
+        }
+    }
+
+    /** A group of one moves to another node, after one of its two files was deleted by hand. */
+    private void moveWithoutALostFile(String holder, Path ofHolder, String successor, Path ofSuccessor)
+            throws Exception {
+        commands.use(ofHolder);
+        commands.startAll(holder);
+        commands.awaitWell(holder);
+        put(holder, "intact", 1);
+        put(holder, "lost", 1);
+        Files.delete(commands.published(holder, "lost"));
+        commands.use(ofSuccessor);
+        commands.start(successor, "--join", "--peer", commands.peer(successor), "--peer", commands.peer(holder));
+        commands.await(
+                successor + " is a member", () -> commands.members(holder).contains(successor));
+        if (holder.startsWith("old")) {
+            // A holder of 1.1.0 reports that it has the file until its next scan. The command fails for that file.
+            commands.on(holder, "catch-up", "--wait", "1s");
+        }
+
+        commands.expectDeath(holder); // A removed node may end by itself.
+        commands.on(successor, "member", "remove", holder, "--wait", "2m").succeeds();
+
+        assertThat(commands.members(successor)).containsExactly(successor);
+        commands.await(successor + " has the other file", () -> Files.exists(commands.published(successor, "intact")));
+        commands.stop(holder);
+        commands.stop(successor);
+    }
+
     /** The cluster has a past: the settings list n1, but that machine has lost its disk, and has a generated id. */
     private void upgradeAndRollBack(Path released) throws Exception {
         try (Commands running = new Commands(home)) {

@@ -1,6 +1,7 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.log.Hints;
 import io.filereplication.pull.PullNumber;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeHealth;
@@ -95,7 +96,8 @@ public final class VoterReports {
             return Optional.of(missing + ", or it is behind");
         }
         if (complete != null && voter.caughtUpIndex() < index) {
-            return Optional.of(missing + ", and " + complete + " reports that it has them");
+            return Optional.of(missing + ", and " + complete
+                    + " reports that it has them. If it does not, start a scan there " + Hints.CATCH_UP);
         }
         return givesUpDisk && voter.statistic(NodeHealth.DISK_FAILING) > 0
                 ? Optional.of("its disk fails")
