@@ -1,0 +1,168 @@
+package io.filereplication.example;
+
+import java.io.File;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.StandardOpenOption;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Properties;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.storage.FileInfo;
+import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.StateMachineStorage;
+import org.apache.ratis.statemachine.TransactionContext;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
+import org.apache.ratis.statemachine.impl.SingleFileSnapshotInfo;
+import org.apache.ratis.util.AtomicFileOutputStream;
+import org.apache.ratis.util.LifeCycle;
+import org.apache.ratis.util.MD5FileUtil;
+
+/**
+ * The state of a {@link LargeValueStore}: the path of each key, and the current epoch. It never opens a value, so apply
+ * never waits for a file. The log entries are {@code put EPOCH PATH KEY}, {@code delete KEY} and {@code fence}, and the
+ * queries are {@code get KEY} and {@code epoch}.
+ */
+class LargeValueStateMachine extends BaseStateMachine {
+    /** The prefix of a key in a snapshot. */
+    private static final String KEY = "key.";
+
+    private final SimpleStateMachineStorage snapshots = new SimpleStateMachineStorage();
+    private final Map<String, String> paths = new HashMap<>();
+    private long epoch;
+
+    @Override
+    public CompletableFuture<Message> applyTransaction(TransactionContext transaction) {
+        LogEntryProto entry = transaction.getLogEntry();
+        String reply = apply(entry.getStateMachineLogEntry().getLogData().toStringUtf8());
+        updateLastAppliedTermIndex(entry.getTerm(), entry.getIndex());
+        return CompletableFuture.completedFuture(Message.valueOf(reply));
+    }
+
+    private synchronized String apply(String entry) {
+        if (entry.equals("fence")) {
+            epoch++;
+            notifyAll();
+            return Long.toString(epoch);
+        }
+        if (entry.startsWith("delete ")) {
+            paths.remove(entry.substring("delete ".length()));
+            return "";
+        }
+        String[] words = entry.split(" ", 4);
+        String path = words[2];
+        String key = words[3];
+        if (Long.parseLong(words[1]) == epoch) {
+            paths.put(key, path);
+        }
+        // A repeated entry succeeds in a later epoch too, because no sweep deletes a path that its key still names.
+        return Boolean.toString(path.equals(paths.get(key)));
+    }
+
+    @Override
+    public synchronized CompletableFuture<Message> query(Message request) {
+        String text = request.getContent().toStringUtf8();
+        String reply =
+                text.equals("epoch") ? Long.toString(epoch) : paths.getOrDefault(text.substring("get ".length()), "");
+        return CompletableFuture.completedFuture(Message.valueOf(reply));
+    }
+
+    /**
+     * Waits until this member has reached {@code minEpoch}, and returns the paths that its keys name. No key can ever
+     * name another path of an earlier epoch.
+     */
+    synchronized Set<String> awaitPaths(long minEpoch, Duration timeout) throws InterruptedException, TimeoutException {
+        long deadline = System.nanoTime() + timeout.toNanos();
+        while (epoch < minEpoch) {
+            long left = deadline - System.nanoTime();
+            if (left <= 0) {
+                throw new TimeoutException(getId() + " is still in epoch " + epoch + ", and not in " + minEpoch);
+            }
+            TimeUnit.NANOSECONDS.timedWait(this, left);
+        }
+        return Set.copyOf(paths.values());
+    }
+
+    // Snapshots. They include the epoch, or a member that loads one would accept entries that the others reject.
+
+    private synchronized Properties save() {
+        Properties saved = new Properties();
+        saved.setProperty("epoch", Long.toString(epoch));
+        paths.forEach((key, path) -> saved.setProperty(KEY + key, path));
+        return saved;
+    }
+
+    private synchronized void load(Properties saved) {
+        epoch = Long.parseLong(saved.getProperty("epoch"));
+        paths.clear();
+        for (String name : saved.stringPropertyNames()) {
+            if (name.startsWith(KEY)) {
+                paths.put(name.substring(KEY.length()), saved.getProperty(name));
+            }
+        }
+        notifyAll();
+    }
+
+    @Override
+    public long takeSnapshot() throws IOException {
+        TermIndex applied = getLastAppliedTermIndex();
+        File file = snapshots.getSnapshotFile(applied.getTerm(), applied.getIndex());
+        try (OutputStream out = new AtomicFileOutputStream(file)) {
+            save().store(out, null);
+        }
+        try (FileChannel directory = FileChannel.open(file.getParentFile().toPath(), StandardOpenOption.READ)) {
+            directory.force(true); // Ratis may now purge the log.
+        }
+        FileInfo written = new FileInfo(file.toPath(), MD5FileUtil.computeAndSaveMd5ForFile(file));
+        snapshots.updateLatestSnapshot(new SingleFileSnapshotInfo(written, applied));
+        return applied.getIndex();
+    }
+
+    @Override
+    public void initialize(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
+        super.initialize(server, group, storage);
+        snapshots.init(storage);
+        reinitialize();
+    }
+
+    @Override
+    public void pause() {
+        if (getLifeCycle().compareAndTransition(LifeCycle.State.RUNNING, LifeCycle.State.PAUSING)) {
+            getLifeCycle().transition(LifeCycle.State.PAUSED);
+        }
+    }
+
+    @Override
+    public void reinitialize() throws IOException {
+        SingleFileSnapshotInfo newest = snapshots.loadLatestSnapshot();
+        if (newest != null) {
+            Properties saved = new Properties();
+            try (InputStream in = Files.newInputStream(newest.getFile().getPath())) {
+                saved.load(in);
+            }
+            load(saved);
+            setLastAppliedTermIndex(newest.getTermIndex());
+        }
+        if (getLifeCycleState() != LifeCycle.State.RUNNING) {
+            getLifeCycle().startAndTransition(() -> {});
+        }
+    }
+
+    @Override
+    public StateMachineStorage getStateMachineStorage() {
+        return snapshots;
+    }
+}
