@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the README's chart and the table in docs/internals/benchmarks.md from the committed report of ingest-links."""
+"""Writes the manual's chart and the table in docs/internals/benchmarks.md from the committed report of ingest-links."""
 
 import argparse
 import json

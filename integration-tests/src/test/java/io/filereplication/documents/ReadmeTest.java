@@ -80,7 +80,7 @@ class ReadmeTest {
                 .toList();
 
         assertThat(ratios)
-                .hasSize(7)
+                .hasSize(5)
                 .allMatch(ratio -> performance.contains("| " + ratio + " (")
                         || performance.contains(" " + ratio + " times as fast"));
     }
