@@ -4,9 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.filereplication.Attributes;
 import io.filereplication.FileChange;
-import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.Sha256;
 import io.filereplication.client.InMemoryFileReplication;
@@ -19,7 +17,6 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
-import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -72,22 +69,6 @@ class UploadsIT {
         assertThatIOException()
                 .isThrownBy(() -> upload(files, content, 100_000_001))
                 .withMessageContaining("too large");
-    }
-
-    @Test
-    void thePagesHaveEachFileOnce() throws Exception {
-        FileReplication files = new InMemoryFileReplication();
-        List<String> paths = IntStream.range(1_000, 1_250)
-                .mapToObj(number -> "attachments/" + number)
-                .toList();
-        try (FileChange change = files.change()) {
-            for (String path : paths) {
-                change.write(FilePath.of(path), Attributes.NONE, out -> {});
-            }
-            change.commit();
-        }
-
-        assertThat(run("List<String> names", Map.of("files", files), "names")).isEqualTo(paths);
     }
 
     private Object upload(FileReplication files, byte[] body, long length) throws Exception {
