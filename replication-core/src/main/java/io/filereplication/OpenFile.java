@@ -6,7 +6,8 @@ import java.nio.ByteBuffer;
 /**
  * A complete file opened for reading. It shows the same content while it is open, even if its path is replaced or
  * removed. Reads are positional and thread-safe. An interrupt fails only the reads of the interrupted thread, with
- * {@link StorageException.Kind#INTERRUPTED}. Only {@link #close} releases the descriptor and the disk space.
+ * {@link StorageException.Kind#INTERRUPTED}. {@link #close} releases the descriptor and the disk space. If a program
+ * drops the file without closing it, only a later garbage collection releases them.
  */
 public interface OpenFile extends AutoCloseable {
     FilePath path();
@@ -45,7 +46,8 @@ public interface OpenFile extends AutoCloseable {
      * early.
      *
      * <p><b>Closing the stream closes this file,</b> so you can pass the stream to a framework that closes it. The
-     * stream has no resources of its own: to read several ranges, close only the file.
+     * stream has no resources of its own: to read several ranges, close only the file. A framework may drop the stream
+     * if it replies 304, so compare the ETag first.
      *
      * @throws IllegalArgumentException if the range does not lie within {@link #sizeBytes()}
      */

@@ -79,6 +79,7 @@ final class Snippets {
             ByteString entry;
             long index;
             long length;
+            String cachedEtag;
             ByteString question;
             Throwable cause;
             OutputStream out;

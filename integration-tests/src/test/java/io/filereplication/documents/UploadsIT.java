@@ -45,6 +45,8 @@ class UploadsIT {
             assertThat(out.toByteArray()).isEqualTo(Arrays.copyOfRange(content, 1_000, 1_500));
             assertThat(etag)
                     .isEqualTo(Sha256.of(Sha256.newDigest().digest(content)).hex());
+            Map<String, Object> cached = Map.of("files", cluster.node(2).files(), "cachedEtag", etag);
+            assertThat(run("files.openCurrent(", cached, "status")).isEqualTo(304);
         }
     }
 

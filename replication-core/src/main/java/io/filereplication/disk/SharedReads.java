@@ -1,8 +1,11 @@
 package io.filereplication.disk;
 
+import io.filereplication.log.Closer;
 import java.io.Closeable;
 import java.io.IOException;
 import java.io.InterruptedIOException;
+import java.lang.ref.Cleaner;
+import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
 import java.nio.channels.AsynchronousFileChannel;
 import java.nio.file.LinkOption;
@@ -21,16 +24,21 @@ import java.util.concurrent.TimeUnit;
  *
  * <p>An interrupt would close a {@link java.nio.channels.FileChannel} for all threads, and the file may have no name by
  * which to open it again. An asynchronous channel ignores interrupts. Here it reads on the calling thread, so a read
- * needs no thread switch.
+ * needs no thread switch. Unlike a {@code FileChannel}, it would stay open if a program dropped it, so a cleaner closes
+ * it.
  */
 final class SharedReads implements Closeable {
     private static final Set<OpenOption> READING = Set.of(StandardOpenOption.READ, LinkOption.NOFOLLOW_LINKS);
     private static final ExecutorService ON_CALLER = new OnCaller();
+    private static final Cleaner CLEANER = Cleaner.create();
 
     private final AsynchronousFileChannel channel;
+    private final Cleaner.Cleanable closing;
 
     SharedReads(Path file) throws IOException {
-        channel = AsynchronousFileChannel.open(file, READING, ON_CALLER);
+        AsynchronousFileChannel opened = AsynchronousFileChannel.open(file, READING, ON_CALLER);
+        channel = opened;
+        closing = CLEANER.register(this, () -> Closer.closeQuietly(opened)); // must not refer to this object
     }
 
     /** Returns -1 at the end. Throws {@link InterruptedIOException} on an interrupted thread, whose flag stays set. */
@@ -45,12 +53,14 @@ final class SharedReads implements Closeable {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new InterruptedIOException();
+        } finally {
+            Reference.reachabilityFence(this);
         }
     }
 
     @Override
-    public void close() throws IOException {
-        channel.close();
+    public void close() {
+        closing.clean();
     }
 
     /** Runs each task at once. It has no threads, so it is never shut down. */
