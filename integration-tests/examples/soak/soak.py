@@ -42,7 +42,7 @@ TIMEOUT_SECONDS = 180
 FAULTS = [(3, "fill", "n3"), (20, "kill", "n2"), (25, "freeze", "n1"), (30, "kill", "n3"), (35, "freeze", "n2"),
           (40, "kill", "n4")]
 # The heap is resident from the start, so that only native memory can make the process grow.
-JAVA = ["java", "-Xms128m", "-Xmx128m", "-XX:+AlwaysPreTouch", "-XX:+UseSerialGC", "-XX:MarkSweepDeadRatio=0",
+JAVA = ["java", "-Xms128m", "-Xmx128m", "-XX:MaxDirectMemorySize=512m", "-XX:+AlwaysPreTouch", "-XX:+UseSerialGC", "-XX:MarkSweepDeadRatio=0",
         "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError", "-Dsun.net.httpserver.nodelay=true"]
 # Each arena of glibc keeps its own freed memory, and their default number depends on the machine.
 ENVIRONMENT = {**os.environ, "LC_ALL": "C.UTF-8", "MALLOC_ARENA_MAX": "2"}

@@ -41,7 +41,7 @@ RUNS = int(os.environ.get("RUNS", 3))
 OVERLOAD = float(os.environ.get("OVERLOAD", 2))
 ACCESS_KEY, SECRET_KEY = "campaign", os.urandom(20).hex()
 # Ratis logs each election with its time.
-JAVA_OPTIONS = "-Xmx256m -XX:+UseSerialGC -Dorg.slf4j.simpleLogger.log.org.apache.ratis.server.RaftServer$Division=info"
+JAVA_OPTIONS = "-Xmx256m -XX:MaxDirectMemorySize=512m -XX:+UseSerialGC -Dorg.slf4j.simpleLogger.log.org.apache.ratis.server.RaftServer$Division=info"
 NAMES = itertools.count()
 
 

@@ -28,7 +28,7 @@ VOTERS, LISTENER = (1, 2, 3), 4
 MEMBERS = (*VOTERS, LISTENER)
 ANY = 0
 EPISODES = 4
-JAVA = ["java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
+JAVA = ["java", "-Xmx256m", "-XX:MaxDirectMemorySize=512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
 # The number and the size of the files that one member writes in one change.
 TREES = [(1, 1024), (1, 1024), (60, 100), (300, 10), (1, 200_000)]
 # With these settings, a member that misses a hundred changes needs a snapshot. An episode has too few entries for another purge, which would leave

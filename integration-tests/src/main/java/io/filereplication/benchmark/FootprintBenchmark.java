@@ -50,7 +50,7 @@ record FootprintBenchmark(Workspace workspace, Report report, boolean quick) {
 
         Side(Kind kind, String... options) {
             this.kind = kind;
-            this.options = "-Xmx256m " + String.join(" ", options);
+            this.options = "-Xmx256m -XX:MaxDirectMemorySize=512m " + String.join(" ", options);
         }
     }
 

@@ -3,6 +3,7 @@ package io.filereplication.benchmark;
 import io.filereplication.time.Deadline;
 import java.io.File;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -212,6 +213,14 @@ final class IngestGroup {
         for (ChildProcess server : servers) {
             server.kill();
         }
+    }
+
+    List<String> logs() throws IOException {
+        List<String> logs = new ArrayList<>();
+        for (Path home : homes) {
+            logs.add(Files.readString(home.resolve("log")));
+        }
+        return logs;
     }
 
     /** The open files and sockets of all servers together. */

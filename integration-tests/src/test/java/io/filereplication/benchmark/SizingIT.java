@@ -44,20 +44,8 @@ class SizingIT {
     @Test
     void steadyWritingNeedsNoGarbageCollection(@TempDir Path directory) throws Exception {
         long allowedBytes = directBytesOfManual();
-        // With this young generation, no collection hides a leak. The number of processors sizes Netty's pools.
-        List<String> options = List.of(
-                "-XX:TieredStopAtLevel=1",
-                "-XX:+UseSerialGC",
-                "-Xmx1g",
-                "-Xmn600m",
-                "-XX:MetaspaceSize=256m",
-                "-XX:+DisableExplicitGC",
-                "-XX:MaxDirectMemorySize=" + allowedBytes,
-                "-XX:ActiveProcessorCount=" + Integer.getInteger("sizing.processors", 2),
-                "-Djava.io.tmpdir=" + directory);
         try (Workspace workspace = Workspace.create(directory)) {
-            IngestGroup group = new IngestGroup(workspace, IngestGroup.Kind.PLUGIN, options, Hosts.LOOPBACK, 3);
-            group.awaitReady();
+            IngestGroup group = startWithDirectMemory(workspace, directory, allowedBytes);
             assertWithin(allowedBytes, group.write(new Load(20 * MIB, WRITERS), WRITERS, false));
             assertWithin(allowedBytes, group.write(new Load(3 * MIB, WRITERS), WRITERS, true));
             long descriptors = group.descriptors();
@@ -67,6 +55,21 @@ class SizingIT {
             assertThat(group.descriptors())
                     .isLessThan(descriptors + SMALL_FILES / 2)
                     .isLessThan(4_096);
+        }
+    }
+
+    @Test
+    @Timeout(value = 5, unit = TimeUnit.MINUTES)
+    void manyLargePutsFitIntoASmallContainer(@TempDir Path directory) throws Exception {
+        try (Workspace workspace = Workspace.create(directory)) {
+            IngestGroup group = startWithDirectMemory(workspace, directory, 128 * MIB);
+
+            assertWithin(128 * MIB, group.write(new Load(24 * MIB, 24), 24, true));
+
+            assertThat(group.logs())
+                    .allSatisfy(log -> assertThat(log)
+                            .containsOnlyOnce("128 MiB of direct memory")
+                            .doesNotContain("OutOfMemoryError", "MaxDirectMemorySize"));
         }
     }
 
@@ -122,6 +125,24 @@ class SizingIT {
             int stated = numberBefore(" bytes for each log entry");
             assertThat(bytes).isBetween(stated / 2, stated);
         }
+    }
+
+    private static IngestGroup startWithDirectMemory(Workspace workspace, Path directory, long allowedBytes)
+            throws Exception {
+        // With this young generation, no collection hides a leak. The number of processors sizes Netty's pools.
+        List<String> options = List.of(
+                "-XX:TieredStopAtLevel=1",
+                "-XX:+UseSerialGC",
+                "-Xmx1g",
+                "-Xmn600m",
+                "-XX:MetaspaceSize=256m",
+                "-XX:+DisableExplicitGC",
+                "-XX:MaxDirectMemorySize=" + allowedBytes,
+                "-XX:ActiveProcessorCount=" + Integer.getInteger("sizing.processors", 2),
+                "-Djava.io.tmpdir=" + directory);
+        IngestGroup group = new IngestGroup(workspace, IngestGroup.Kind.PLUGIN, options, Hosts.LOOPBACK, 3);
+        group.awaitReady();
+        return group;
     }
 
     private static String probe(Workspace workspace, String... arguments) throws Exception {

@@ -7,6 +7,7 @@ import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.fetch.AuthenticatedFetcher;
+import io.filereplication.fetch.BufferLimits;
 import io.filereplication.fetch.Chain;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
@@ -133,10 +134,22 @@ public final class GroupFiles {
     public record Settings(
             PullerConfig pull,
             FetchConfig fetch,
+            BufferLimits buffers,
             UnaryOperator<PeerResolver> resolver,
             FileEvents events,
             int copies,
-            String site) {}
+            String site) {
+        /** For a node that has enough direct memory. */
+        public Settings(
+                PullerConfig pull,
+                FetchConfig fetch,
+                UnaryOperator<PeerResolver> resolver,
+                FileEvents events,
+                int copies,
+                String site) {
+            this(pull, fetch, BufferLimits.FULL, resolver, events, copies, site);
+        }
+    }
 
     /** Creates the parts, and starts none. Each uses those above it, and the host closes them in the opposite order. */
     public GroupFiles(Host host, Settings settings, LocalFiles store, Log log, Peers peers, Wrappers wrappers) {
@@ -155,6 +168,7 @@ public final class GroupFiles {
                 credentials,
                 peers.transport(),
                 settings.fetch(),
+                settings.buffers(),
                 peers.incoming(),
                 peerHealth,
                 scheduler,
@@ -172,7 +186,8 @@ public final class GroupFiles {
                 settings.pull(),
                 wrappers.pulledManifest(manifest),
                 store,
-                wrappers.pullerPeers(new PullerPeers(fetcher, resolver, peers.withDisks(), usesRelays ? routes : null)),
+                wrappers.pullerPeers(new PullerPeers(
+                        fetcher, resolver, peers.withDisks(), usesRelays ? routes : null, settings.buffers())),
                 new PullerHost(
                         wrappers.opened(log.writer().opened()),
                         settings.events(),
@@ -209,6 +224,7 @@ public final class GroupFiles {
                 NodeLog.of(self, credentials.group(), scheduler));
         clientScheduler = host.newScheduler("client", LocalNode.WORKERS);
         Scheduler forwarding = host.newScheduler("forward", Forwarder.WORKERS);
+        int maxUploads = usesRelays ? settings.buffers().uploads() : 0;
         LocalNode node = new LocalNode(
                 self,
                 manifest,
@@ -216,7 +232,7 @@ public final class GroupFiles {
                 puller,
                 log.writer(),
                 quorum,
-                new Forwarder(self, members, holders, peerHealth, forwarding, usesRelays),
+                new Forwarder(self, members, holders, peerHealth, forwarding, maxUploads),
                 log.health(),
                 settings.copies(),
                 clientScheduler,

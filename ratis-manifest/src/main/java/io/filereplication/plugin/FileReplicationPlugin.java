@@ -5,7 +5,9 @@ import io.filereplication.Internal;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.beside.Referrals;
+import io.filereplication.fetch.BufferLimits;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.MemoryShortages;
 import io.filereplication.log.NodeLog;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.HistoryGuard;
@@ -59,6 +61,7 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.thirdparty.io.netty.util.internal.PlatformDependent;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -631,8 +634,16 @@ public final class FileReplicationPlugin implements AutoCloseable {
             }
             TlsFiles.check(installedIn, line -> LOG.warn("{}: {}", self, line));
             NativeTlsFallback.apply(installedIn);
+            long directBytes = PlatformDependent.estimateMaxDirectMemory();
+            if (directBytes < BufferLimits.MIN_MEMORY_BYTES) {
+                LOG.warn(
+                        "{}: has only {} MiB of direct memory, so transfers may fail: {} to 128m or more",
+                        self,
+                        directBytes >> 20,
+                        MemoryShortages.ADVICE);
+            }
             ReplicationSettings numbers =
-                    ReplicationSettings.read(self, ofServer, line -> LOG.info("{}: {}", self, line));
+                    ReplicationSettings.read(self, ofServer, directBytes, line -> LOG.info("{}: {}", self, line));
             SharedParts shared = new SharedParts(self, ofNode, clusterName, ofServer, installedIn, numbers);
             DataStreamServing serving = new DataStreamServing(
                     RaftServerConfigKeys.DataStream.serverApiResolver(installedIn), shared.capacity, shared.responders);

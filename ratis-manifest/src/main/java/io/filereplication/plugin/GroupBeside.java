@@ -8,6 +8,7 @@ import io.filereplication.beside.LocalGroup;
 import io.filereplication.beside.Step;
 import io.filereplication.beside.Summary;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.MemoryShortages;
 import io.filereplication.log.Reasons;
 import io.filereplication.membership.GroupMembers;
 import io.filereplication.plugin.MemberChangeException.Kind;
@@ -124,6 +125,7 @@ final class GroupBeside {
                 failure = Optional.of(Code.RAFT_STOPPED.problem("The server cannot add the file group: "
                         + Reasons.ofRoot(e) + ". Remove the cause, and restart this node"));
                 context.log().error(LOG, "{}", failure.get(), e);
+                MemoryShortages.report(e);
             }
         }
     }

@@ -231,6 +231,7 @@ final class GroupParts implements AutoCloseable {
                 new GroupFiles.Settings(
                         pull,
                         node.settings.fetch(),
+                        node.settings.buffers(),
                         group.resolver(),
                         group.events(),
                         group.copies(),

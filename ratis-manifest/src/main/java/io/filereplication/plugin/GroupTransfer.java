@@ -131,6 +131,7 @@ abstract class GroupTransfer {
                     credentials,
                     new DataStreamTransport(channelId, members, node.dataConnections),
                     fetching,
+                    node.settings.buffers(),
                     node.incoming,
                     new PeerHealth(scheduler),
                     scheduler,

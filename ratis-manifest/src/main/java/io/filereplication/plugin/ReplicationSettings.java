@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.ReplicationFilter;
+import io.filereplication.fetch.BufferLimits;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.plugin.FileReplicationConfigKeys.Bandwidth;
 import io.filereplication.plugin.FileReplicationConfigKeys.CatchUp;
@@ -36,6 +37,7 @@ import org.apache.ratis.util.TimeDuration;
 record ReplicationSettings(
         PullOfGroup pull,
         FetchConfig fetch,
+        BufferLimits buffers,
         ServeConfig serve,
         Limits incoming,
         Limits outgoing,
@@ -56,15 +58,29 @@ record ReplicationSettings(
     /** Bytes per second, in total and for each peer. Empty: unlimited. */
     record Limits(OptionalLong node, OptionalLong eachPeer) {}
 
-    /** Reads and checks all settings. {@code log} gets one line for each value that is not the default. */
-    static ReplicationSettings read(NodeId self, RaftProperties properties, Consumer<String> log) {
+    /**
+     * Reads and checks all settings. {@code log} gets one line for each value that is not the default, and one for the
+     * bounds that were reduced to fit into {@code directBytes} of direct memory.
+     */
+    static ReplicationSettings read(NodeId self, RaftProperties properties, long directBytes, Consumer<String> log) {
         // Read only to log it with the other settings. The code that starts a server uses its value.
         var unused = FileReplicationConfigKeys.insecureNetwork(properties, log);
         FetchConfig fetch = readFetch(properties, log);
+        BufferLimits buffers = BufferLimits.fitting(directBytes);
+        int workers = properties.get(Pull.WORKERS_KEY) == null ? buffers.workers() : Pull.workers(properties, log);
+        int transfers =
+                properties.get(Serve.TRANSFERS_KEY) == null ? buffers.transfers() : Serve.transfers(properties, log);
+        if (!buffers.equals(BufferLimits.FULL)) {
+            log.accept("has only " + (directBytes >> 20) + " MiB of direct memory, so it uses " + workers
+                    + " pull workers, " + transfers + " transfers, " + buffers.uploads()
+                    + " forwarded uploads, requests of "
+                    + (buffers.requestBytes() >> 20) + " MiB, smaller S3 buffers and no direct I/O");
+        }
         return new ReplicationSettings(
-                readPull(self, fetch, properties, log),
+                readPull(self, fetch, workers, properties, log),
                 fetch,
-                ServeConfig.of(Serve.transfers(properties, log)),
+                buffers,
+                ServeConfig.of(transfers),
                 limits(
                         Bandwidth.IN_KEY,
                         Bandwidth.in(properties, log),
@@ -83,12 +99,13 @@ record ReplicationSettings(
                 duration(FileReplicationConfigKeys.removeTimeout(properties, log)));
     }
 
-    private static PullOfGroup readPull(NodeId self, FetchConfig fetch, RaftProperties from, Consumer<String> log) {
+    private static PullOfGroup readPull(
+            NodeId self, FetchConfig fetch, int workers, RaftProperties from, Consumer<String> log) {
         int queueSize = Pull.queueSize(from, log);
         PullerConfig.Builder builder = PullerConfig.defaults()
                 .selfNodeId(self)
                 .unavailableBlocksReadiness(Pull.unavailableBlocksReadiness(from, log))
-                .workers(Pull.workers(from, log))
+                .workers(workers)
                 .queueSize(queueSize)
                 .waitingSize(Math.min(16 * queueSize, 1 << 20)) // also bounds the new files that wait for a relay
                 .attempts(Pull.attempts(from, log))

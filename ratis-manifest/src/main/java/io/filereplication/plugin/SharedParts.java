@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.client.AdminClient;
 import io.filereplication.client.MemberConnections;
 import io.filereplication.client.MemberPolls;
+import io.filereplication.log.MemoryShortages;
 import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.setup.PeerDiscovery;
@@ -100,7 +101,10 @@ final class SharedParts implements AutoCloseable {
         this.parameters = ServerPorts.forClients(properties, parameters);
         this.settings = settings;
         this.secrets = secrets;
-        groupThreads = new SharedThreads(self + "-groups", workerFailure::record);
+        groupThreads = new SharedThreads(self + "-groups", error -> {
+            workerFailure.record(error);
+            MemoryShortages.report(error);
+        });
         applicationThreads = new WorkerPool(self + "-callbacks", workerFailure::record);
         // These threads send keep-alives to waiting peers. A peer that does not read can block such a thread,
         // so there is one for each transfer.

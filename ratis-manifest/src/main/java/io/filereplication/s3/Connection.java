@@ -246,6 +246,7 @@ final class Connection extends ChannelInboundHandlerAdapter implements S3Exchang
 
     @Override
     public void exceptionCaught(ChannelHandlerContext context, Throwable failure) {
+        DirectMemory.reportShortage(failure);
         LOG.debug("The S3 connection of {} failed and is closed", channel.remoteAddress(), failure);
         context.close();
     }

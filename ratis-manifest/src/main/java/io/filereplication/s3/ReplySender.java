@@ -178,7 +178,7 @@ final class ReplySender {
 
     /** After the status is sent, only a closed connection tells the client that bytes are missing. */
     private void fail(OpenFile file, Throwable failure, Consumer<Boolean> done) {
-        if (channel.isActive()) {
+        if (channel.isActive() && !DirectMemory.reportShortage(failure)) {
             LOG.warn("The S3 request {} cannot read {}", requestId, file.path(), Workers.cause(failure));
         }
         if (hasBegun) {

@@ -23,6 +23,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.ObjIntConsumer;
 import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.io.netty.bootstrap.ServerBootstrap;
+import org.apache.ratis.thirdparty.io.netty.channel.AdaptiveRecvByteBufAllocator;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelFuture;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelInitializer;
@@ -32,6 +33,7 @@ import org.apache.ratis.thirdparty.io.netty.channel.socket.SocketChannel;
 import org.apache.ratis.thirdparty.io.netty.channel.socket.nio.NioServerSocketChannel;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpResponseEncoder;
 import org.apache.ratis.thirdparty.io.netty.util.concurrent.DefaultThreadFactory;
+import org.apache.ratis.thirdparty.io.netty.util.internal.PlatformDependent;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -47,7 +49,7 @@ import org.jspecify.annotations.Nullable;
  */
 @SuppressWarnings("FutureReturnValueIgnored") // The periodic tasks report their own failures.
 public final class S3Endpoint implements AutoCloseable {
-    private static final int BUDGET_BYTES = 32 << 20;
+    private static final int REPLY_BYTES = 32 << 20;
     private static final int PUT_BYTES = 16 << 20;
     /** Small, because a parsed document and its reply take several times its size. */
     private static final int REQUEST_BYTES = 3 * Body.MAX_DOCUMENT_BYTES;
@@ -58,6 +60,7 @@ public final class S3Endpoint implements AutoCloseable {
     private static final int RELOAD_MILLIS = 500;
     private static final int SWEEP_MINUTES = 60;
 
+    private final DirectMemory memory = DirectMemory.fitting(PlatformDependent.estimateMaxDirectMemory());
     private final EndpointParts shared;
     private final @Nullable TlsPair tls;
     private final EventLoopGroup network;
@@ -79,10 +82,10 @@ public final class S3Endpoint implements AutoCloseable {
                 workers,
                 new PutThrottle(settings.clock),
                 settings.clock,
-                new Budget(BUDGET_BYTES),
+                new Budget(memory.budgetBytes()),
                 new Budget(PUT_BYTES),
                 new XmlMemoryLimit(REQUEST_BYTES, settings.clock),
-                new XmlMemoryLimit(BUDGET_BYTES, settings.clock),
+                new XmlMemoryLimit(REPLY_BYTES, settings.clock),
                 settings.replies);
         drainTimeout = settings.drainTimeout;
         int threads = Math.min(MAX_NETWORK_THREADS, Runtime.getRuntime().availableProcessors());
@@ -119,6 +122,10 @@ public final class S3Endpoint implements AutoCloseable {
     private void accept(SocketChannel channel, Connection.Limits limits) {
         shared.connections().add(channel);
         channel.config().setAllowHalfClosure(true);
+        // Apart from the largest size, these are Netty's defaults.
+        channel.config()
+                .setRecvByteBufAllocator(
+                        new AdaptiveRecvByteBufAllocator(64, 2_048, memory.readBytes()).maxMessagesPerRead(16));
         Connection connection = new Connection(shared, channel, limits);
         if (tls != null) {
             channel.pipeline().addLast(connection.new Tls(tls.newEngine(channel.alloc())));

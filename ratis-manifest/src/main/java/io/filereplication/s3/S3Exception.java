@@ -115,6 +115,9 @@ final class S3Exception extends Exception {
         if (cause instanceof S3Exception known) {
             return known;
         }
+        if (DirectMemory.reportShortage(cause)) {
+            return Code.SERVICE_UNAVAILABLE.because("The direct memory of this node has run out: retry");
+        }
         if (cause instanceof StorageException storage && storage.kind() == StorageException.Kind.NO_ROOM) {
             return Code.SERVICE_UNAVAILABLE.because("The disk of this node is full: free some space, then retry");
         }

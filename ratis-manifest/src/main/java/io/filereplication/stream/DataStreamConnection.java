@@ -7,6 +7,7 @@ import io.filereplication.fetch.PeerTransport;
 import io.filereplication.fetch.SilenceLimit;
 import io.filereplication.fetch.SilentPeerException;
 import io.filereplication.log.Closer;
+import io.filereplication.log.MemoryShortages;
 import io.filereplication.log.Reasons;
 import io.filereplication.workaround.ClientBytes;
 import io.filereplication.workaround.HostNames;
@@ -387,6 +388,7 @@ final class DataStreamConnection {
                     throw ended();
                 }
                 broken();
+                MemoryShortages.report(e);
                 if (e.getCause() instanceof TimeoutIOException) {
                     // Ratis's own idle timeout, which only a response without a reader reaches.
                     throw new SilentPeerException("No data arrived on " + name + ": " + Reasons.of(e), e);

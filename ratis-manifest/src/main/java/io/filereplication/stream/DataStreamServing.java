@@ -2,6 +2,7 @@ package io.filereplication.stream;
 
 import io.filereplication.GroupId;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.MemoryShortages;
 import io.filereplication.serve.AnswerChannel;
 import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeCapacity;
@@ -114,9 +115,12 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
         try {
             sendsEnd = server.serve(content.getContent().asReadOnlyByteBuffer(), channel(stream));
         } catch (IOException e) {
+            MemoryShortages.report(e);
             LOG.debug("A response could not be written", e);
         } catch (RuntimeException | Error e) {
-            LOG.error("{} failed", server, e);
+            if (!MemoryShortages.report(e)) {
+                LOG.error("{} failed", server, e);
+            }
         }
         if (sendsEnd) {
             end(stream);

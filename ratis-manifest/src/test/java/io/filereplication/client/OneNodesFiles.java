@@ -13,6 +13,7 @@ import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
+import io.filereplication.fetch.BufferLimits;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
@@ -146,7 +147,8 @@ public final class OneNodesFiles implements AutoCloseable {
                 new WriteQuorum.Conditions(new CompletableFuture<>(), Duration.ZERO, () -> false, () -> false),
                 NodeLog.of(SELF, FakeLog.GROUP, time));
         health = new NodeHealth(() -> true, writer::stalledFor, time);
-        Forwarder forwarder = new Forwarder(SELF, () -> voters, this::hold, new PeerHealth(time), time, true);
+        Forwarder forwarder =
+                new Forwarder(SELF, () -> voters, this::hold, new PeerHealth(time), time, BufferLimits.FULL.uploads());
         node = new LocalNode(
                 SELF,
                 log.manifest,

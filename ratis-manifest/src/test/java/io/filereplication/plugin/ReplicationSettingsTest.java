@@ -37,7 +37,7 @@ class ReplicationSettingsTest {
     private static final NodeId SELF = NodeId.of("n1");
 
     private static ReplicationSettings read(RaftProperties properties) {
-        return ReplicationSettings.read(SELF, properties, line -> {});
+        return ReplicationSettings.read(SELF, properties, Long.MAX_VALUE, line -> {});
     }
 
     /** The simulation and the other tests of the core run with the core's own defaults. */
@@ -56,6 +56,29 @@ class ReplicationSettingsTest {
         assertThat(settings.writer().maxEntryBytes()).isEqualTo(WriterSettings.MAX_ENTRY_BYTES);
         assertThat(settings.maxPuts()).isEqualTo(Store.MAX_PUTS);
         assertThat(settings.trash()).isEqualTo(TrashLimits.DEFAULT);
+    }
+
+    @ParameterizedTest
+    @CsvSource({", , 2, 8", "4, , 4, 8", ", 24, 2, 24"})
+    void littleMemoryReducesOnlyTheSettingsThatAreNotSet(
+            String setWorkers, String setTransfers, int workers, int transfers) {
+        RaftProperties properties = new RaftProperties();
+        if (setWorkers != null) {
+            properties.set(FileReplicationConfigKeys.Pull.WORKERS_KEY, setWorkers);
+        }
+        if (setTransfers != null) {
+            properties.set(FileReplicationConfigKeys.Serve.TRANSFERS_KEY, setTransfers);
+        }
+        List<String> lines = new ArrayList<>();
+
+        ReplicationSettings settings = ReplicationSettings.read(SELF, properties, 128L << 20, lines::add);
+
+        PullerConfig pull = settings.pull().of(new GroupId(new UUID(1, 2)), ReplicationFilter.ALL, PullTimings.NONE);
+        assertThat(pull.workers()).isEqualTo(workers);
+        assertThat(settings.serve()).isEqualTo(ServeConfig.of(transfers));
+        assertThat(lines)
+                .singleElement(STRING)
+                .contains("128 MiB of direct memory", workers + " pull workers, " + transfers + " transfers");
     }
 
     @ParameterizedTest
@@ -230,9 +253,9 @@ class ReplicationSettingsTest {
         List<String> unset = new ArrayList<>();
         List<String> set = new ArrayList<>();
 
-        var unused = ReplicationSettings.read(SELF, properties, unset::add);
+        var unused = ReplicationSettings.read(SELF, properties, Long.MAX_VALUE, unset::add);
         properties.set(key, value);
-        unused = ReplicationSettings.read(SELF, properties, set::add);
+        unused = ReplicationSettings.read(SELF, properties, Long.MAX_VALUE, set::add);
 
         assertThat(unset).isEmpty();
         assertThat(set).singleElement(STRING).startsWith(key + " = " + value).endsWith("(custom)");

@@ -8,6 +8,7 @@ import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixHasher;
 import io.filereplication.fetch.AuthenticatedFetcher;
+import io.filereplication.fetch.BufferLimits;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
@@ -155,7 +156,7 @@ class ServingThreadsTest {
                 "",
                 properties,
                 new Parameters(),
-                ReplicationSettings.read(idle, properties, line -> {}))) {
+                ReplicationSettings.read(idle, properties, Long.MAX_VALUE, line -> {}))) {
             for (String id : List.of("second", "third")) {
                 Files.writeString(file, id + ":" + "ab".repeat(32));
                 await().atMost(TIMEOUT).until(() -> shared.secrets.ids().equals(List.of(id)));
@@ -270,7 +271,7 @@ class ServingThreadsTest {
                 "",
                 properties,
                 new Parameters(),
-                ReplicationSettings.read(SERVER, properties, line -> {}));
+                ReplicationSettings.read(SERVER, properties, Long.MAX_VALUE, line -> {}));
     }
 
     private FileServer fileServer(SharedParts shared) {
@@ -313,6 +314,7 @@ class ServingThreadsTest {
                 ServingNode.credentials(client),
                 new DataStreamTransport(GROUP, id -> peer, connections),
                 FETCH,
+                BufferLimits.FULL,
                 new BandwidthLimits<>(scheduler),
                 new PeerHealth(scheduler),
                 scheduler,

@@ -10,10 +10,10 @@ import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.disk.Arrival;
+import io.filereplication.fetch.BufferLimits;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
-import io.filereplication.fetch.Forwarder;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -450,7 +450,7 @@ final class ForwardingTest {
     @Test
     void anOriginOffersALimitedNumberOfUploads() {
         run(3, () -> {
-            int puts = Forwarder.MAX_UPLOADS + 2;
+            int puts = BufferLimits.FULL.uploads() + 2;
             for (int i = 0; i < puts; i++) {
                 FilePath path = FilePath.of("file-" + i);
                 IntPredicate client = atByte(CHUNK + CHUNK / 2, () -> pause(20 * SECOND));
@@ -458,7 +458,7 @@ final class ForwardingTest {
             }
             pause(15 * SECOND);
 
-            assertThat(partials(3)).hasSize(Forwarder.MAX_UPLOADS);
+            assertThat(partials(3)).hasSize(BufferLimits.FULL.uploads());
             await(() -> world.log().head().entries().size() == puts);
         });
     }

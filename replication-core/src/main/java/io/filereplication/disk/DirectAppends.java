@@ -21,7 +21,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Direct I/O bypasses the page cache. That saves the receiver up to half of its CPU time, and a node that catches up
  * does not push the application's files out of the cache. The price is that the first reader reads the file from the
- * disk. So puts and relays do not use this class, because other members read their files at once.
+ * disk. So puts and relays do not use this class, because other members read their files at once. Neither does a node
+ * with little direct memory.
  *
  * <p>One write is in flight at a time, and chunks that arrive meanwhile are batched into the next write. A write starts
  * only after the previous one has succeeded, so the file never has a hole.

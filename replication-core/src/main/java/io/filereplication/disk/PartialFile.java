@@ -38,6 +38,9 @@ public interface PartialFile extends AutoCloseable {
     /** See {@link Disk.Writer#bypassCache}. */
     default void bypassCache() {}
 
+    /** See {@link Disk.Writer#useCache}. */
+    default void useCache() {}
+
     /** The number of remaining bytes in {@code parts}. */
     static long remaining(ByteBuffer... parts) {
         long bytes = 0;

@@ -125,6 +125,11 @@ public record PartialFiles(Disk disk, Writeback writeback, Consumer<StorageExcep
         }
 
         @Override
+        public void useCache() {
+            out().useCache();
+        }
+
+        @Override
         public Arrival relay(Predicate<NodeId> isFor) {
             Arrival offered = new Arrival(disk, path, entry.sizeBytes(), isFor);
             arrival = offered;

@@ -47,6 +47,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     private final PeerTransport transport;
     private final PeerSessions sessions;
     private final FetchConfig config;
+    private final BufferLimits buffers;
     private final BandwidthLimits<NodeId> incoming;
     private final PeerHealth health;
     private final Scheduler scheduler;
@@ -74,12 +75,14 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
             Credentials credentials,
             PeerTransport transport,
             FetchConfig config,
+            BufferLimits buffers,
             BandwidthLimits<NodeId> incoming,
             PeerHealth health,
             Scheduler scheduler,
             RandomGenerator random) {
         this.transport = transport;
         this.config = config;
+        this.buffers = buffers;
         this.incoming = incoming;
         this.health = health;
         this.scheduler = scheduler;
@@ -100,8 +103,10 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         CancellableWait waiting = new CancellableWait(
                 scheduler,
                 () -> closed || items.stream().allMatch(item -> item.cancelled().getAsBoolean()));
-        FetchRun run =
-                new FetchRun(peer, files, null, this::onPeerLeftOut, sessions, health, config, incoming, waiting);
+        if (!buffers.hasDirectIo()) {
+            items.forEach(item -> item.destination().useCache());
+        }
+        FetchRun run = newRun(peer, files, null, waiting);
         FetchException end;
         try {
             // Waits until the bandwidth limit is no longer exceeded. Bytes are charged after they arrive, so without
@@ -141,8 +146,8 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
             throws FetchException, InterruptedException {
         boolean isWide = hasWideWindow.compareAndSet(false, true);
         try {
-            stripes.setWindow(isWide);
-            new FetchRun(peer, file, stripes, this::onPeerLeftOut, sessions, health, config, incoming, waiting).run();
+            stripes.setWindow(isWide, buffers.requestBytes());
+            newRun(peer, file, stripes, waiting).run();
         } finally {
             if (isWide) {
                 hasWideWindow.set(false);
@@ -151,6 +156,13 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         if (!file.get(0).isOver()) {
             stripes.sends(peer);
         }
+    }
+
+    private FetchRun newRun(
+            NodeId peer, List<FileReception> files, @Nullable Stripes stripes, CancellableWait waiting) {
+        int requestBytes = buffers.requestBytes();
+        return new FetchRun(
+                peer, files, stripes, this::onPeerLeftOut, sessions, health, config, requestBytes, incoming, waiting);
     }
 
     private void onPeerLeftOut(NodeId peer, FetchException reason) {

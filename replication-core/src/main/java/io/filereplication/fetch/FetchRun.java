@@ -150,6 +150,7 @@ final class FetchRun {
             PeerSessions sessions,
             PeerHealth health,
             FetchConfig config,
+            int requestBytes,
             BandwidthLimits<NodeId> incoming,
             CancellableWait waiting) {
         this.firstPeer = peer;
@@ -161,7 +162,7 @@ final class FetchRun {
         this.config = config;
         this.incoming = incoming;
         this.waiting = waiting;
-        this.plan = new RangePlan(files);
+        this.plan = new RangePlan(files, requestBytes);
     }
 
     /**

@@ -37,11 +37,6 @@ public final class Forwarder {
     /** The number of worker threads that the scheduler needs. Each worker sends the offers to one member. */
     public static final int WORKERS = 8;
 
-    /**
-     * The number of uploads that are forwarded at a time; further ones wait. The origin selects them, because all
-     * members of a chain must prefetch the same uploads.
-     */
-    public static final int MAX_UPLOADS = 8;
     /** The time after which an offer is repeated. */
     public static final Duration REPEAT = Duration.ofSeconds(2);
 
@@ -55,7 +50,7 @@ public final class Forwarder {
     private final WriteQuorum.Peers peers;
     private final PeerHealth health;
     private final Scheduler scheduler;
-    private final boolean isRelaying;
+    private final int maxUploads;
 
     /** One upload for each path, because a voter finds its prefetched bytes by the path and the origin. */
     private final Map<FilePath, Upload> uploads = new LinkedHashMap<>();
@@ -89,7 +84,8 @@ public final class Forwarder {
      * Creates an instance without uploads.
      *
      * @param scheduler its workers wait for the voters' responses, one for each voter
-     * @param isRelaying false if the members do not follow the {@link Chain}. Nothing is forwarded then
+     * @param maxUploads the number of uploads that are forwarded at a time; further ones wait. The origin selects them, so that
+     *     all members of a chain prefetch the same uploads. 0 if the members do not follow the {@link Chain}
      */
     public Forwarder(
             NodeId self,
@@ -97,13 +93,13 @@ public final class Forwarder {
             WriteQuorum.Peers peers,
             PeerHealth health,
             Scheduler scheduler,
-            boolean isRelaying) {
+            int maxUploads) {
         this.self = self;
         this.membership = membership;
         this.peers = peers;
         this.health = health;
         this.scheduler = scheduler;
-        this.isRelaying = isRelaying;
+        this.maxUploads = maxUploads;
     }
 
     /**
@@ -114,7 +110,7 @@ public final class Forwarder {
      * @param hasOutcome true once the put needs no more holders
      */
     public void forward(PutFile file, FilePath path, Attributes attributes, BooleanSupplier hasOutcome) {
-        if (!isRelaying) {
+        if (maxUploads == 0) {
             return;
         }
         Deadline firstOffer = new Deadline(scheduler, FIRST_OFFER_DELAY);
@@ -135,7 +131,7 @@ public final class Forwarder {
             return;
         }
         uploads.values().removeIf(Upload::isOver);
-        if (uploads.size() < MAX_UPLOADS) {
+        if (uploads.size() < maxUploads) {
             uploads.putIfAbsent(upload.path(), upload);
         }
         offerAll();

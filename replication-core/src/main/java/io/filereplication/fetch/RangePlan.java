@@ -7,22 +7,18 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Divides the missing bytes of the files into requests of at most {@link #MAX_REQUEST_BYTES}. A large file needs
+ * Divides the missing bytes of the files into requests of at most {@link BufferLimits#requestBytes}. A large file needs
  * several requests, and many small files share one. Files that already have an outcome are left out.
  */
 final class RangePlan {
-    /**
-     * Half of the server's limit for one request. Unread bytes stay in network buffers, which may be twice as large as
-     * their content.
-     */
-    static final int MAX_REQUEST_BYTES = Protocol.MAX_RESPONSE_BYTES / 2;
-
     private final List<FileReception> files;
+    private final int requestBytes;
     private int current;
     private long planned = -1;
 
-    RangePlan(List<FileReception> files) {
+    RangePlan(List<FileReception> files, int requestBytes) {
         this.files = files;
+        this.requestBytes = requestBytes;
     }
 
     /** The content of a request: its ranges, and the file of each range. */
@@ -38,7 +34,7 @@ final class RangePlan {
     Step next() {
         List<WantedRange> ranges = new ArrayList<>();
         List<FileReception> targets = new ArrayList<>();
-        long budget = MAX_REQUEST_BYTES;
+        long budget = requestBytes;
         int nameBytes = 0;
         while (current < files.size()
                 && ranges.size() < Protocol.MAX_ITEMS

@@ -46,6 +46,7 @@ public final class Stripes {
 
     private final NodeId first;
     private NodeId sender;
+    private int requestBytes;
     private long windowBytes;
 
     private Stripes(NodeId first, List<NodeId> others) {
@@ -64,7 +65,7 @@ public final class Stripes {
      */
     public static @Nullable Stripes of(NodeId first, List<NodeId> others, long missingBytes) {
         boolean hasOthers = others.stream().anyMatch(peer -> !peer.equals(first));
-        return hasOthers && missingBytes > RangePlan.MAX_REQUEST_BYTES ? new Stripes(first, others) : null;
+        return hasOthers && missingBytes > BufferLimits.FULL.requestBytes() ? new Stripes(first, others) : null;
     }
 
     /** The peer that sent the latest chunk, good or bad. */
@@ -85,10 +86,9 @@ public final class Stripes {
      * Sets how many bytes may be requested ahead. A wide window has at least one chunk for each peer, plus spare chunks
      * because ranges arrive unevenly.
      */
-    void setWindow(boolean isWide) {
-        windowBytes = isWide
-                ? Math.max(3L * RangePlan.MAX_REQUEST_BYTES, (shares.size() + SPARE_CHUNKS) * CHUNK)
-                : 2L * RangePlan.MAX_REQUEST_BYTES;
+    void setWindow(boolean isWide, int requestBytes) {
+        this.requestBytes = requestBytes;
+        windowBytes = isWide ? Math.max(3L * requestBytes, (shares.size() + SPARE_CHUNKS) * CHUNK) : 2L * requestBytes;
     }
 
     /** All requested ranges lie within this many bytes after the end of the partial file. */
@@ -99,7 +99,7 @@ public final class Stripes {
     /** The size of a range: if possible, each peer has two in the window, so that its link never idles. */
     long rangeBytes() {
         long chunks = windowBytes / CHUNK / (2L * Math.max(1, shares.size()));
-        return Math.min(RangePlan.MAX_REQUEST_BYTES, Math.max(1, chunks) * CHUNK);
+        return Math.min(requestBytes, Math.max(1, chunks) * CHUNK);
     }
 
     /** Returns the peer for the next range; null if none is left. */

@@ -8,6 +8,7 @@ import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.TooFewCopiesException;
+import io.filereplication.log.MemoryShortages;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
@@ -29,6 +30,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -197,6 +199,7 @@ public final class WriteQuorum {
 
         private final CompletableFuture<Long> held = new CompletableFuture<>();
         private final List<Wanted> files = new ArrayList<>();
+        private final long earlierShortages = MemoryShortages.count();
 
         /** While this is true, silent members do not time out, because the caller has its own timeout. */
         private BooleanSupplier hasOwnTimeout = () -> false;
@@ -579,7 +582,7 @@ public final class WriteQuorum {
             return Optional.empty();
         }
         Map<NodeId, String> reasons = reasons(wanted);
-        return Optional.of(idle.stream()
+        return Optional.of(Stream.concat(Stream.of(self).filter(reasons::containsKey), idle.stream())
                 .map(id -> id + ": " + reasons.get(id))
                 .collect(Collectors.joining("; ", "too few voters accept the files (", ")")));
     }
@@ -611,6 +614,9 @@ public final class WriteQuorum {
             if (!wanted.holders.contains(id) && isSuspect) {
                 reasons.put(id, blocked.getOrDefault(id, reasons.getOrDefault(id, "it has not replied")));
             }
+        }
+        if (MemoryShortages.count() > wanted.need.earlierShortages) {
+            reasons.put(self, "the direct memory of this node has run out, so " + MemoryShortages.ADVICE);
         }
         return reasons;
     }

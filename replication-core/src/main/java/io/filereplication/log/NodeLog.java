@@ -30,7 +30,7 @@ public final class NodeLog {
     /** Keyed by message text, so its size is bounded by the number of log statements in the code. */
     private final Map<String, Repeated> repeated = new ConcurrentHashMap<>();
 
-    private NodeLog(String name, Ticker ticker) {
+    NodeLog(String name, Ticker ticker) {
         this.name = name;
         this.ticker = ticker;
     }

@@ -8,6 +8,7 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
 import io.filereplication.disk.PartialFile;
+import io.filereplication.fetch.BufferLimits;
 import io.filereplication.fetch.Chain;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
@@ -46,11 +47,11 @@ import org.slf4j.LoggerFactory;
  * fields with the owner, because a running fetch follows the growing end of its upload.
  */
 final class Prefetches {
-    static final int MAX_UPLOADS = 2 * Forwarder.MAX_UPLOADS;
+    static final int MAX_UPLOADS = 2 * BufferLimits.FULL.uploads();
 
     private static final Logger LOG = LoggerFactory.getLogger(Prefetches.class);
-    /** At most this many bytes are requested and not received, which bounds the memory. */
-    private static final long WINDOW_BYTES = 4L * PrefixDigests.CHUNK_BYTES;
+    /** A prefetch checks the free space each time it has received this many bytes. */
+    private static final long SPACE_CHECK_BYTES = 4L * PrefixDigests.CHUNK_BYTES;
     /**
      * A prefetch continues only while the free space is this many times the prefetched bytes. An upload may fail, so it
      * must not take space from the trash or from another put.
@@ -66,6 +67,7 @@ final class Prefetches {
     private final PullParts parts;
     private final Fetcher fetcher;
     private final @Nullable Routes routes;
+    private final BufferLimits buffers;
     private final Owner owner;
     private final BooleanSupplier isStopped;
     private final Predicate<FileEntry> hasPull;
@@ -85,6 +87,7 @@ final class Prefetches {
         this.parts = parts;
         this.fetcher = parts.peers().fetcher();
         this.routes = parts.peers().routes();
+        this.buffers = parts.peers().buffers();
         this.owner = parts.owner();
         this.isStopped = isStopped;
         this.hasPull = hasPull;
@@ -99,7 +102,7 @@ final class Prefetches {
         if (prefetch == null || !prefetch.upload.sha256().equals(offer.sha256())) {
             // The hold request of this upload may have overtaken the offer.
             boolean isLate = offeredBytes == 0 || hasPull.test(offer);
-            if (isLate || isStopped.getAsBoolean() || open.size() >= MAX_UPLOADS) {
+            if (isLate || isStopped.getAsBoolean() || open.size() >= 2 * buffers.uploads()) {
                 return HoldAnswer.BUSY;
             }
             if (prefetch != null) {
@@ -121,7 +124,7 @@ final class Prefetches {
      */
     private void startStep(Prefetch prefetch) {
         long before = prefetch.receivedBytes;
-        long end = Math.min(prefetch.offeredBytes, before + WINDOW_BYTES);
+        long end = Math.min(prefetch.offeredBytes, before + buffers.requestBytes());
         if (end > before && !prefetch.hasFailed && !isStopped.getAsBoolean()) {
             prefetch.end = Math.max(prefetch.end, end);
             prefetch.worker.start(prefetch::step);
@@ -315,7 +318,7 @@ final class Prefetches {
                         chain.prefetched(peer, parts.nanoTime() - waitsSinceNanos);
                         waitsSinceNanos = parts.nanoTime();
                         parts.counters().bytesFrom(peer, bytes);
-                        lacksSpace |= receivedBytes % WINDOW_BYTES == 0 && !hasEnoughFreeSpace();
+                        lacksSpace |= receivedBytes % SPACE_CHECK_BYTES == 0 && !hasEnoughFreeSpace();
                     },
                     () -> lacksSpace || owner.isClosed() || (isEnded && parts.nanoTime() - cancelNanos >= 0));
             return item.watchedBy(sign -> {

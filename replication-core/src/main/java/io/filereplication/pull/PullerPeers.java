@@ -3,6 +3,7 @@ package io.filereplication.pull;
 import io.filereplication.Internal;
 import io.filereplication.Membership;
 import io.filereplication.PeerResolver;
+import io.filereplication.fetch.BufferLimits;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.RoutePlanner;
 import io.filereplication.fetch.Routes;
@@ -17,17 +18,25 @@ import org.jspecify.annotations.Nullable;
  * @param membership the members. A file is unavailable if none of them has it
  * @param routes chooses relays and the members to catch up from, ahead of the resolver's peers. Null if the application
  *     supplies its own resolver, which then decides alone
+ * @param buffers bounds the prefetches
  */
 @Internal
 public record PullerPeers(
         Fetcher fetcher,
         PeerResolver resolver,
         Membership membership,
-        @Nullable Routes routes) {
+        @Nullable Routes routes,
+        BufferLimits buffers) {
     /** Creates peers that are tried in the order of {@code resolver} alone. */
     @Internal
     public PullerPeers(Fetcher fetcher, PeerResolver resolver, Membership membership) {
-        this(fetcher, resolver, membership, null);
+        this(fetcher, resolver, membership, null, BufferLimits.FULL);
+    }
+
+    /** For a node that has enough direct memory. */
+    @Internal
+    public PullerPeers(Fetcher fetcher, PeerResolver resolver, Membership membership, @Nullable Routes routes) {
+        this(fetcher, resolver, membership, routes, BufferLimits.FULL);
     }
 
     @Internal

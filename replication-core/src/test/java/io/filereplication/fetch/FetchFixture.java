@@ -36,8 +36,19 @@ abstract class FetchFixture {
     }
 
     AuthenticatedFetcher fetcher(Credentials credentials) {
+        return fetcher(credentials, BufferLimits.FULL);
+    }
+
+    AuthenticatedFetcher fetcher(Credentials credentials, BufferLimits buffers) {
         return new AuthenticatedFetcher(
-                credentials, network, FetchConfig.defaults(), incoming, health, scheduler, new Random(++fetchers));
+                credentials,
+                network,
+                FetchConfig.defaults(),
+                buffers,
+                incoming,
+                health,
+                scheduler,
+                new Random(++fetchers));
     }
 
     void connect() {

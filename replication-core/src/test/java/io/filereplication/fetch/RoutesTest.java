@@ -390,7 +390,7 @@ final class RoutesTest {
                     IntStream.range(0, peers).mapToObj(n -> id("n" + n)).toList();
 
             Stripes stripes = Stripes.of(all.get(0), all, 1_000 * MIB);
-            stripes.setWindow(true);
+            stripes.setWindow(true, BufferLimits.FULL.requestBytes());
 
             assertThat(stripes.windowBytes()).isEqualTo(mib * MIB);
         });

@@ -12,6 +12,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.TooFewCopiesException;
 import io.filereplication.fetch.WriteQuorum.Need;
+import io.filereplication.log.MemoryShortages;
 import io.filereplication.log.NodeLog;
 import io.filereplication.testing.MapManifest;
 import io.filereplication.time.ManualScheduler;
@@ -580,6 +581,25 @@ class WriteQuorumTest {
                 .isInstanceOf(TooFewCopiesException.class)
                 .withMessageContaining("d/f needs 2 copies on voters, but only 1 can be made")
                 .withMessageContaining("b: its filter excludes the file");
+    }
+
+    /** The members cannot fetch the file then, and would get the blame. */
+    @Test
+    void aPutNamesTheDirectMemoryOfThisNodeOnlyIfItRanOutMeanwhile() {
+        String reason = "a: the direct memory of this node has run out, so raise -XX:MaxDirectMemorySize";
+        responses.put(B, () -> HoldAnswer.fetching(0));
+        responses.put(C, () -> HoldAnswer.fetching(0));
+        CompletableFuture<Long> during = put(10);
+        MemoryShortages.report(new OutOfMemoryError("Cannot reserve 1052672 bytes of direct buffer memory"));
+        CompletableFuture<Long> after = put(11);
+        MemoryShortages.report(new OutOfMemoryError("Java heap space"));
+
+        time.advance(Duration.ofSeconds(20));
+        assertThat(quorum.check(Map.of()).orElseThrow()).contains(reason);
+        time.advance(TIMEOUT.multipliedBy(2));
+
+        assertThat(during).failsWithin(Duration.ZERO).withThrowableThat().withMessageContaining(reason);
+        assertThat(after).failsWithin(Duration.ZERO).withThrowableThat().withMessageNotContaining("memory");
     }
 
     @Test

@@ -13,6 +13,7 @@ public final class MemoryPartialFile implements PartialFile {
     private final FileEntry entry;
     private final ByteArrayOutputStream bytes = new ByteArrayOutputStream();
     private @Nullable StorageException failure;
+    private boolean usesCache;
 
     /** Creates a file that already contains the first {@code length} bytes of {@code begin}. */
     public MemoryPartialFile(FileEntry entry, byte[] begin, int length) {
@@ -23,6 +24,15 @@ public final class MemoryPartialFile implements PartialFile {
     /** Makes every later append throw {@code e}. */
     public void failWith(StorageException e) {
         failure = e;
+    }
+
+    public boolean usesCache() {
+        return usesCache;
+    }
+
+    @Override
+    public void useCache() {
+        usesCache = true;
     }
 
     public byte[] content() {

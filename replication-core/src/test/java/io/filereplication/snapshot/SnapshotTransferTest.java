@@ -6,6 +6,7 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.SnapshotId;
 import io.filereplication.fetch.AuthenticatedFetcher;
+import io.filereplication.fetch.BufferLimits;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.PeerHealth;
 import io.filereplication.log.NodeLog;
@@ -176,6 +177,7 @@ final class SnapshotTransferTest {
                         ServingNode.credentials(ME).ofSnapshots(),
                         network,
                         FetchConfig.defaults(),
+                        BufferLimits.FULL,
                         new BandwidthLimits<>(scheduler),
                         health,
                         scheduler,

@@ -10,6 +10,7 @@ import io.filereplication.InvalidFilePathException;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.fetch.AuthenticatedFetcher;
+import io.filereplication.fetch.BufferLimits;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
@@ -287,6 +288,7 @@ public final class WireFuzz {
                 ServingNode.credentials(CLIENT),
                 network,
                 FetchConfig.defaults(),
+                BufferLimits.FULL,
                 new BandwidthLimits<>(scheduler),
                 new PeerHealth(scheduler),
                 scheduler,
