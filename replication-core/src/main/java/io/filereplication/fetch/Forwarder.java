@@ -43,6 +43,12 @@ public final class Forwarder {
     /** An upload that ends within this time is not offered, because its hold request would overtake the prefetch. */
     private static final Duration FIRST_OFFER_DELAY = Duration.ofMillis(20);
 
+    /**
+     * The least time between two requests to a voter. Each offer also causes a range request, so an offer for each
+     * chunk of a fast client would cost more processor time than hashing the chunk.
+     */
+    private static final Duration OFFER_INTERVAL = Duration.ofMillis(40);
+
     private static final Logger LOG = LoggerFactory.getLogger(Forwarder.class);
 
     private final NodeId self;
@@ -54,7 +60,7 @@ public final class Forwarder {
 
     /** One upload for each path, because a voter finds its prefetched bytes by the path and the origin. */
     private final Map<FilePath, Upload> uploads = new LinkedHashMap<>();
-    /** The voters with a request in flight. The value is true if another request must follow. */
+    /** The voters with a request in flight or within its interval. The value is true if another request must follow. */
     private final Map<NodeId, Boolean> sending = new HashMap<>();
 
     private boolean isRepeatScheduled;
@@ -84,8 +90,8 @@ public final class Forwarder {
      * Creates an instance without uploads.
      *
      * @param scheduler its workers wait for the voters' responses, one for each voter
-     * @param maxUploads the number of uploads that are forwarded at a time; further ones wait. The origin selects them, so that
-     *     all members of a chain prefetch the same uploads. 0 if the members do not follow the {@link Chain}
+     * @param maxUploads the number of uploads that are forwarded at a time; further ones wait. The origin selects them,
+     *     so that all members of a chain prefetch the same uploads. 0 if the members do not follow the {@link Chain}
      */
     public Forwarder(
             NodeId self,
@@ -167,6 +173,7 @@ public final class Forwarder {
     }
 
     private void send(NodeId voter) {
+        Deadline interval = new Deadline(scheduler, OFFER_INTERVAL);
         List<Upload> offered;
         synchronized (this) {
             sending.put(voter, false);
@@ -188,11 +195,13 @@ public final class Forwarder {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } finally {
-            synchronized (this) {
-                if (!sending.remove(voter, false)) {
-                    scheduler.executeSoon(() -> send(voter));
-                }
-            }
+            scheduler.schedule(interval.left(), () -> sendAgainIfNeeded(voter));
+        }
+    }
+
+    private synchronized void sendAgainIfNeeded(NodeId voter) {
+        if (!sending.remove(voter, false)) {
+            scheduler.executeSoon(() -> send(voter));
         }
     }
 

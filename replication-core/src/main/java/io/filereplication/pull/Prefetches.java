@@ -62,6 +62,7 @@ final class Prefetches {
     /** A pull that takes over a prefetch waits this long for the chunks in flight. */
     private static final Duration LAST_STEP_TIMEOUT = Duration.ofSeconds(2);
 
+    private static final Duration FAST_CHUNK = Duration.ofMillis(50);
     private static final Duration RELAY_POLL = Duration.ofMillis(10);
 
     private final PullParts parts;
@@ -124,11 +125,21 @@ final class Prefetches {
      */
     private void startStep(Prefetch prefetch) {
         long before = prefetch.receivedBytes;
-        long end = Math.min(prefetch.offeredBytes, before + buffers.requestBytes());
+        long end = Math.min(prefetch.offeredBytes, before + windowBytes(prefetch));
         if (end > before && !prefetch.hasFailed && !isStopped.getAsBoolean()) {
             prefetch.end = Math.max(prefetch.end, end);
             prefetch.worker.start(prefetch::step);
         }
+    }
+
+    /**
+     * The bytes that a prefetch may request ahead. A fast client needs two requests between two offers. Many prefetches
+     * get one each, which bounds their memory. So does a slow link, on which two could outlast
+     * {@link #LAST_STEP_TIMEOUT}.
+     */
+    private long windowBytes(Prefetch prefetch) {
+        boolean isWide = prefetch.chunkNanos < FAST_CHUNK.toNanos() && 2 * current.size() <= buffers.uploads();
+        return (isWide ? 2L : 1L) * buffers.requestBytes();
     }
 
     /** Starts or extends the fetch of each upload that has new chunks. Runs after each event on the owner. */
@@ -225,6 +236,8 @@ final class Prefetches {
         long waitsSinceNanos;
         boolean lacksSpace;
         volatile long receivedBytes;
+        /** The wait for the latest chunk. */
+        volatile long chunkNanos = Long.MAX_VALUE;
         /** True if the bytes were deleted after a failure. */
         volatile boolean hasFailed;
 
@@ -315,7 +328,8 @@ final class Prefetches {
                     bytes -> {
                         target.announceTo(Objects.requireNonNull(arrival));
                         receivedBytes = target.position();
-                        chain.prefetched(peer, parts.nanoTime() - waitsSinceNanos);
+                        chunkNanos = parts.nanoTime() - waitsSinceNanos;
+                        chain.prefetched(peer, chunkNanos);
                         waitsSinceNanos = parts.nanoTime();
                         parts.counters().bytesFrom(peer, bytes);
                         lacksSpace |= receivedBytes % SPACE_CHECK_BYTES == 0 && !hasEnoughFreeSpace();
