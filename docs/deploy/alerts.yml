@@ -67,6 +67,15 @@ groups:
         annotations: {summary: "Something on the disk of {{ $labels.node }} blocks the paths of some files"}
 
       # Early warnings.
+      # Every problem of a node's status, except a pause and the codes that the rules above cover.
+      - alert: NodeHasProblem
+        expr: >-
+          max by (job, instance, node, code) (
+          file_replication_problems{code!~"pulling_paused|no_leader|writes_fail|disk_full|disk_fails|path_blocked|history_mismatch|files_displaced|build_too_old"}
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.node }} reports {{ $labels.code }}: look it up under 'Problem codes' in the runbook"}
       - alert: DiskLow
         expr: file_replication_disk_free_bytes < 0.1 * file_replication_disk_bytes
         for: 5m

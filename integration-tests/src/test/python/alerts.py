@@ -1,6 +1,6 @@
 """Causes the condition of each alert on real nodes on loopback, and waits until Prometheus fires and ends the alert.
 
-Usage: unshare -rm python3 alerts.py PATH/bin/fr [members] [files] [network] [node]
+Usage: unshare -rm python3 alerts.py PATH/bin/fr [members] [files] [network] [node] [s3]
 
 The rules are those of docs/deploy/alerts.yml with shorter times. The mount namespace is for a small disk.
 """
@@ -264,9 +264,23 @@ def node(fr, stack):
     return trial.fired
 
 
+def s3(fr, stack):
+    trial = Trial(fr, stack, 1, f"node.s3=127.0.0.1:{free_ports(1)[0]}")
+    keys = trial.home / "n1/s3-keys"
+    subprocess.run([fr, "secret", "generate", "--s3", keys], check=True, capture_output=True, timeout=TIMEOUT_SECONDS)
+    valid = keys.read_text()
+    trial.start_all()
+    keys.write_text("not a file of keys")
+    trial.fires("NodeHasProblem")
+    keys.write_text(valid)
+    trial.ends()
+    return trial.fired
+
+
 def main(fr, *chosen):
     subprocess.run(["promtool", "check", "rules", RULES], check=True)
-    parts = {part.__name__: part for part in (members, files, network, node)}
+    subprocess.run(["promtool", "test", "rules", Path(__file__).with_name("alerts-test.yml")], check=True)
+    parts = {part.__name__: part for part in (members, files, network, node, s3)}
     fired = set()
     for name in chosen or parts:
         with contextlib.ExitStack() as stack:

@@ -1,12 +1,10 @@
 package io.filereplication.beside;
 
-import io.filereplication.Problem;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.membership.GroupMembers;
 import io.filereplication.setup.FileGroupDirectories;
-import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.SerialExecutor;
 import java.io.IOException;
@@ -38,10 +36,8 @@ final class OwnedGroup {
     private static final Logger LOG = LoggerFactory.getLogger(OwnedGroup.class);
     /** While the files start, puts wait for the next step. */
     private static final Duration START_INTERVAL = Duration.ofMillis(100);
-    /** A shorter wait is part of every first start, and is not logged. */
+    /** A shorter wait is part of every first start. */
     private static final Duration USUAL_WAIT = Duration.ofSeconds(10);
-    /** The members differ for a while in every move, which only the status shows until this time is over. */
-    private static final Duration USUAL_MOVE = Duration.ofMinutes(1);
 
     private final RaftPeerId self;
     private final Scheduler workers;
@@ -53,10 +49,6 @@ final class OwnedGroup {
     private final Deque<Job> jobs = new ArrayDeque<>();
     private final Set<Facts.Request> requests = EnumSet.noneOf(Facts.Request.class);
     private final List<Call> calls = new ArrayList<>();
-    private final List<Report> reports = List.of(
-            new Report(Summary::waitProblem, USUAL_WAIT),
-            new Report(each -> each.membersProblem(null), USUAL_MOVE),
-            new Report(Summary::applicationProblem, Duration.ZERO));
 
     /** Other threads read this field and the next one. */
     private volatile LocalGroup group;
@@ -521,39 +513,11 @@ final class OwnedGroup {
             obstacle = "";
         }
         summary = new Summary(facts, reasonToWait, obstacle, summary);
-        reports.forEach(Report::update);
     }
 
     private void logFailure(String verb, Throwable failure) {
         if (!Thread.currentThread().isInterrupted()) {
             log.failure(LOG, "cannot {} the files of {}: {}", verb, group.id(), Reasons.of(Reasons.unwrap(failure)));
-        }
-    }
-
-    /** Logs each new sentence of a problem that has lasted for longer than usual. */
-    private final class Report {
-        private final Function<Summary, Optional<Problem>> source;
-        private final Duration usual;
-        private @Nullable Deadline unusual;
-        private Optional<Problem> logged = Optional.empty();
-
-        Report(Function<Summary, Optional<Problem>> source, Duration usual) {
-            this.source = source;
-            this.usual = usual;
-        }
-
-        void update() {
-            Optional<Problem> problem = source.apply(summary);
-            if (problem.isEmpty()) {
-                unusual = null;
-                logged = problem;
-                return;
-            }
-            unusual = unusual != null ? unusual : new Deadline(workers, usual);
-            if (unusual.isOver() && !problem.equals(logged)) {
-                log.failure(LOG, "{}", problem.get());
-                logged = problem;
-            }
         }
     }
 

@@ -163,15 +163,7 @@ public final class Joining {
         } else {
             reason = member + " says: " + reply.state();
         }
-        Optional<Problem> next = Optional.of(code.problem("This node waits until the group adds it. " + reason)
+        problem = Optional.of(code.problem("This node waits until the group adds it. " + reason)
                 .with("members", member));
-        if (!problem.equals(next)) {
-            problem = next;
-            if (reply != null && reply.isWorking()) {
-                log.info(LOG, "joins: {}", reason);
-            } else {
-                log.failure(LOG, "is not a member yet: {}", reason);
-            }
-        }
     }
 }

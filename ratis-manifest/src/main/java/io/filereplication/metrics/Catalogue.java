@@ -63,9 +63,16 @@ public final class Catalogue {
                     r -> r.readiness().caughtUpIndex()),
             gauge(
                     "problem",
-                    "1 if this node removes no files because they belong to a different history from the manifest. For other problems, see the rules in alerts.yml",
+                    "1 if this node removes no files because they belong to a different history from the manifest. For other problems, see `problems`",
                     "Page if it is 1: the Raft directory was lost, or the storage root belongs to another cluster. The status says which",
                     r -> r.readiness().problem() ? 1 : 0),
+            gauges(
+                    "problems",
+                    List.of("code"),
+                    "Problems in this node's status. A code without a problem has no series",
+                    "Investigate if one lasts: the runbook has the steps for each code",
+                    r -> byKind(
+                            r.readiness().problems(), r.readiness().problems().keySet(), List.of())),
             gauge(
                     "network_unprotected",
                     "1 if this node listens beyond loopback without mutual TLS",

@@ -117,13 +117,16 @@ public final class GroupMetrics implements AutoCloseable {
     }
 
     /** Registers the metrics with Ratis. Does nothing on the second call or after {@link #close}. */
-    public synchronized void register() {
+    public void register() {
+        register(observe()); // without the lock, because a reading calls the application's problem sources
+    }
+
+    private synchronized void register(Observation now) {
         if (closed || registry != null) {
             return;
         }
         RatisMetricRegistry made = MetricRegistries.global().create(info());
         registry = made;
-        Observation now = observe();
         for (Metric metric : Catalogue.all()) {
             if (metric instanceof Metric.Durations durations) {
                 register(made, durations);

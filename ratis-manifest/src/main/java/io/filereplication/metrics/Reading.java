@@ -1,6 +1,7 @@
 package io.filereplication.metrics;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.manifest.ManifestStatistics;
 import io.filereplication.pull.PullerStats;
 import io.filereplication.serve.ServeStats;
@@ -62,6 +63,7 @@ public record Reading(
      * The readiness of this node, as reported by the puller.
      *
      * @param problem true if the node removes no files, because they belong to a different history from the manifest
+     * @param problems the number of problems for each code that the status has
      * @param health the metrics of the node's progress, by name
      */
     public record Readiness(
@@ -69,6 +71,7 @@ public record Reading(
             boolean catchUpCompleted,
             long caughtUpIndex,
             boolean problem,
+            Map<Problem.Code, Long> problems,
             Map<String, Long> health) {}
 
     /**

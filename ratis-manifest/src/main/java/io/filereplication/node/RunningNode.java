@@ -99,7 +99,7 @@ public record RunningNode(
         return node.group()
                 .raftProblem()
                 .filter(RaftHealth.Problem::needsRestart)
-                .map(RaftHealth.Problem::sentence);
+                .map(problem -> problem.details().toString());
     }
 
     /** Closes everything in the reverse order of the start. Idempotent. */

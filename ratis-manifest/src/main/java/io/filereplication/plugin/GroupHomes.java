@@ -157,8 +157,8 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
         return false;
     }
 
-    /** Gives a storage root a name of its own beside the old one, and returns that. A link to the root stays valid. */
-    static Path keepAsEarlier(Path root, @Nullable UUID history) throws IOException {
+    /** Gives a storage root a name of its own beside the old one. A link to the root stays valid. */
+    static void keepAsEarlier(Path root, @Nullable UUID history) throws IOException {
         Path real = root.toRealPath();
         Path earlier = FileGroupDirectories.earlierName(real, history);
         try {
@@ -170,7 +170,6 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
                     e);
         }
         Files.createDirectory(real);
-        return earlier;
     }
 
     /** The directories that {@link #keepAsEarlier} has made of this storage root. */

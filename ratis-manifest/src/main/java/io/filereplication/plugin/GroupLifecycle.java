@@ -67,6 +67,7 @@ final class GroupLifecycle {
         if (isStarted.compareAndSet(false, true)) {
             // A program that joins needs the whole id. Ratis's name of a group has only its end.
             LOG.info("{}: the group's id is {}", metrics.member(), group.value());
+            status.startLogging();
             raft.start();
         }
     }

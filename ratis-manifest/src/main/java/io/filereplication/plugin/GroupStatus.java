@@ -7,6 +7,8 @@ import io.filereplication.client.GroupFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
+import io.filereplication.membership.GroupKind;
+import io.filereplication.membership.Participation;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.metrics.PullLatencies;
@@ -15,32 +17,40 @@ import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.pull.Puller;
 import io.filereplication.status.DiskProbe;
 import io.filereplication.status.LocalStatus;
+import io.filereplication.status.LoggedProblems;
 import io.filereplication.status.Members;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The layer of a group that reports its state: this node's status, the status of the other members, and the metrics.
+ * The layer of a group that reports its state: this node's status, the status of the other members, the metrics, and
+ * the log lines about problems.
  */
 final class GroupStatus {
     /** Each member is polled at least every 10 s, so one lost reply does not count. */
     private static final Duration MAX_SILENCE = Duration.ofSeconds(25);
+
+    private static final Duration LOG_INTERVAL = Duration.ofSeconds(1);
 
     final LocalStatus local;
     final Members members;
@@ -49,6 +59,10 @@ final class GroupStatus {
 
     final GroupMetrics metrics;
 
+    private final GroupContext context;
+    private final Participation participation;
+    private final Scheduler polling;
+    private final LoggedProblems logged;
     private final List<Supplier<Optional<Problem>>> problemSources = new CopyOnWriteArrayList<>();
 
     /**
@@ -67,6 +81,10 @@ final class GroupStatus {
             PullLatencies latencies,
             SnapshotReport snapshots,
             Supplier<Optional<Problem>> difference) {
+        this.context = context;
+        this.participation = raft.participation;
+        polling = context.newScheduler("problems", 1);
+        logged = new LoggedProblems(context.log(), polling, this::claim);
         problemSources.addAll(
                 List.of(difference, disks::problem, files.replication.followers()::problem, context::callbackProblem));
         NodeId self = context.self();
@@ -97,7 +115,7 @@ final class GroupStatus {
                 puller.stats(),
                 latencies.counts(),
                 files.fetcher.rejections(),
-                readiness(puller, raft.health),
+                readiness(puller, raft.health, local.problems()),
                 manifest.statistics(),
                 snapshotsOf(stateMachine),
                 shipping.get(),
@@ -163,13 +181,51 @@ final class GroupStatus {
                 trash.earlyFiles());
     }
 
-    private static Reading.Readiness readiness(Puller puller, NodeHealth health) {
+    private static Reading.Readiness readiness(Puller puller, NodeHealth health, List<Problem> problems) {
         return new Reading.Readiness(
                 puller.fullyCaughtUp(),
                 puller.catchUpCompleted(),
                 puller.caughtUpIndex(),
                 puller.problem().isPresent(),
+                problems.stream().collect(Collectors.groupingBy(Problem::code, Collectors.counting())),
                 health.statistics());
+    }
+
+    /** Logs the problems of the status until the group closes. Call this once, after the plugin's start. */
+    void startLogging() {
+        polling.executeAgain(LOG_INTERVAL, this::logProblems);
+    }
+
+    private void logProblems() {
+        try {
+            logged.update(local.problems(), isStarting());
+        } finally {
+            polling.executeAgain(LOG_INTERVAL, this::logProblems);
+        }
+    }
+
+    /**
+     * A program may add a group to its server long after the plugin has it, except for a group that the plugin adds.
+     */
+    private boolean isStarting() {
+        return context.node().startPeriod.isActive()
+                || Set.of(LifeCycle.State.NEW, LifeCycle.State.STARTING).contains(serverState())
+                || (!participation.wasOpened() && context.kind() != GroupKind.BESIDE);
+    }
+
+    /** Lets only one group log a problem of the whole process. Such a problem lasts until a restart. */
+    private boolean claim(Problem problem) {
+        Set<Problem> ofProcess = context.node().loggedProblems;
+        return switch (problem.code()) {
+            case WORKAROUND_OFF -> false; // PrivateAccess logs it, because a server may have no file group
+            case WORKER_STOPPED -> ofProcess.add(problem);
+            case RAFT_STOPPED -> serverState() == LifeCycle.State.RUNNING || ofProcess.add(problem);
+            default -> true;
+        };
+    }
+
+    private LifeCycle.State serverState() {
+        return Objects.requireNonNull(context.server().started()).getLifeCycleState();
     }
 
     void addProblemSource(Supplier<Optional<Problem>> source) {

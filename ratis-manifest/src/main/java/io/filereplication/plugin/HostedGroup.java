@@ -370,8 +370,7 @@ final class HostedGroup implements LocalGroup {
             table.reopen(id, () -> {
                 table.closeHosted(id);
                 try {
-                    Path earlier = GroupHomes.keepAsEarlier(root, history);
-                    log.warn(LOG, "has moved the files of an earlier group with the id of {} to {}", id, earlier);
+                    GroupHomes.keepAsEarlier(root, history);
                 } catch (IOException e) {
                     failedMove = e;
                     throw e;

@@ -277,8 +277,9 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Adds the sentence of {@code source}, while it has one, to the problems in this node's status. Any thread calls
-     * the source, which must not block. If the source throws, the status has that failure as a problem.
+     * Adds the sentence of {@code source}, while it has one, to the problems in this node's status, log and metrics.
+     * Any thread calls the source, which must not block. If the source throws, the status has that failure as a
+     * problem.
      */
     public void addProblemSource(Supplier<Optional<String>> source) {
         addProblemSource(Problem.Code.UNKNOWN, source);

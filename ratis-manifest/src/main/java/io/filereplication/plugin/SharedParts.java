@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.client.AdminClient;
 import io.filereplication.client.MemberConnections;
 import io.filereplication.client.MemberPolls;
@@ -27,8 +28,10 @@ import io.filereplication.workaround.PrivateAccess;
 import io.filereplication.workaround.StaleConnectionFix;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadFactory;
@@ -71,6 +74,9 @@ final class SharedParts implements AutoCloseable {
     final WorkerPool applicationThreads;
 
     final WorkerFailure workerFailure = new WorkerFailure();
+    /** The problems of the whole process that one of the groups has logged. */
+    final Set<Problem> loggedProblems = ConcurrentHashMap.newKeySet();
+
     final EntryArrivals entryArrivals = new EntryArrivals();
     final NodeMetrics metrics;
     final HostNames hostNames;

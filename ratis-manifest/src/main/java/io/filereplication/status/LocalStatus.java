@@ -95,8 +95,7 @@ public record LocalStatus(
         RaftServer.Division division = served.get();
         PullerStats stats = puller.stats();
         RaftPeerId leader = division == null ? null : division.getInfo().getLeaderId();
-        List<Problem> problems = problems(division, stats);
-        health.writeProblem().ifPresent(problems::add);
+        List<Problem> problems = problems();
         Map<String, Long> statistics = new LinkedHashMap<>(stats.toMap());
         statistics.putAll(health.statistics());
         return new NodeStatus(
@@ -178,7 +177,10 @@ public record LocalStatus(
         }
     }
 
-    private List<Problem> problems(RaftServer.@Nullable Division division, PullerStats stats) {
+    /** The problems of this node. The status, the log and the metric {@code problems} all read this list. */
+    public List<Problem> problems() {
+        RaftServer.Division division = served.get();
+        PullerStats stats = puller.stats();
         List<Problem> problems = new ArrayList<>();
         StoppedBefore stopped = manifest.stopped();
         if (stopped != null) {
@@ -189,7 +191,10 @@ public record LocalStatus(
         displaced().ifPresent(problems::add);
         puller.problem().map(Code.HISTORY_MISMATCH::problem).ifPresent(problems::add);
         puller.undeleted().map(Code.DELETE_BLOCKED::problem).ifPresent(problems::add);
-        tooFullToPull(stats).ifPresent(problems::add);
+        long withoutRoom = stats.get(PullNumber.WITHOUT_ROOM);
+        if (withoutRoom > 0) {
+            problems.add(diskFull(withoutRoom + " missing files").with("files", withoutRoom));
+        }
         long blocked = stats.get(PullNumber.BLOCKED);
         if (blocked > 0) {
             problems.add(Code.PATH_BLOCKED
@@ -207,13 +212,8 @@ public record LocalStatus(
             problems.add(raft.noLeader("is known", division));
         }
         problems.addAll(PrivateAccess.problems());
+        health.writeProblem().ifPresent(problems::add);
         return problems;
-    }
-
-    /** The problem of the pulls that wait for space, if there are any. */
-    public static Optional<Problem> tooFullToPull(PullerStats stats) {
-        long files = stats.get(PullNumber.WITHOUT_ROOM);
-        return files > 0 ? Optional.of(diskFull(files + " missing files").with("files", files)) : Optional.empty();
     }
 
     /** The problem of {@code files} that find no space, such as "3 missing files". */

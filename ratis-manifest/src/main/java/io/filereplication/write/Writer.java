@@ -8,7 +8,6 @@ import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.Problem;
-import io.filereplication.log.NodeLog;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Change;
@@ -88,7 +87,6 @@ public final class Writer implements AutoCloseable {
     private final Scheduler scheduler;
     private final Callbacks callbacks;
     private final WriterSettings settings;
-    private final NodeLog messages;
     private final CompletableFuture<Void> opened = new CompletableFuture<>();
     private final CompletableFuture<Void> replaced = new CompletableFuture<>();
     private final LongAdder proposals = new LongAdder();
@@ -169,7 +167,6 @@ public final class Writer implements AutoCloseable {
         this.scheduler = scheduler;
         this.callbacks = callbacks;
         this.settings = settings;
-        this.messages = NodeLog.of(self, manifest.group(), scheduler);
         this.session = new WriterSession(self, process);
     }
 
@@ -703,10 +700,7 @@ public final class Writer implements AutoCloseable {
     private void replace() {
         giveUpInFlight("a newer process of this node has taken over", ended());
         rejectWaiting(ended());
-        results.add(() -> {
-            messages.error(LOG, "a newer process of this node has taken over; this process changes no more files");
-            replaced.complete(null);
-        });
+        results.add(() -> replaced.complete(null));
     }
 
     private void rejectWaiting(ChangeRefusedException why) {

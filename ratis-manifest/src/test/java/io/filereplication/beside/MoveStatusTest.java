@@ -3,7 +3,11 @@ package io.filereplication.beside;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.Problem;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.log.NodeLog;
+import io.filereplication.status.LoggedProblems;
 import io.filereplication.testing.CapturedLog;
+import io.filereplication.time.Ticker;
 import java.time.Duration;
 import java.util.List;
 import java.util.stream.Stream;
@@ -108,6 +112,17 @@ class MoveStatusTest extends ScriptedCluster {
         stalled.add(n2.peer.getId());
         add(n2, voters());
         configure(n2);
+        Ticker time = () -> Duration.ofMillis(cluster.time.millis()).toNanos();
+        logEachSecond(n1, new LoggedProblems(NodeLog.of(RaftIds.nodeId(n1.peer), null, time), time, problem -> true));
+    }
+
+    /** A fake server has no {@code GroupStatus}, which does this in a real one. */
+    private void logEachSecond(FakeServer server, LoggedProblems logged) {
+        logged.update(
+                server.owner.summary(FakeCluster.ID).membersProblem(null).stream()
+                        .toList(),
+                false);
+        cluster.time.after(Duration.ofSeconds(1), () -> logEachSecond(server, logged));
     }
 
     private static String statusOf(FakeServer server) {

@@ -81,10 +81,11 @@ class PrometheusTextTest {
             }
             Matcher label = MATCHER.matcher(metric.group(2) == null ? "" : metric.group(2));
             while (label.find()) {
-                if (named.stream()
-                        .noneMatch(
-                                series -> label.group(3).equals(series.labels().get(label.group(1))))) {
-                    missing.add(metric.group(1) + " with " + label.group());
+                for (String value : label.group(3).split("\\|", -1)) {
+                    if (named.stream()
+                            .noneMatch(series -> value.equals(series.labels().get(label.group(1))))) {
+                        missing.add(metric.group(1) + " with " + label.group(1) + " " + value);
+                    }
                 }
             }
         }

@@ -1,0 +1,26 @@
+# For "promtool test rules", which alerts.py runs. Real nodes have only one group, so they cannot show these cases.
+rule_files: [../../../../docs/deploy/alerts.yml]
+tests:
+  - name: NodeHasProblem fires once for each server and code, and ends with the problem
+    interval: 1m
+    input_series:
+      - {series: 'file_replication_problems{job="j", instance="a", node="n1", group="g1", code="workaround_off"}', values: 4x30}
+      - {series: 'file_replication_problems{job="j", instance="a", node="n1", group="g2", code="workaround_off"}', values: 4x30}
+      - {series: 'file_replication_problems{job="j", instance="a", node="n1", group="g1", code="s3_keys_rejected"}', values: 1x20 stale}
+      - {series: 'file_replication_problems{job="j", instance="b", node="n2", group="g1", code="s3_keys_rejected"}', values: 1x20 stale}
+      - {series: 'file_replication_problems{job="j", instance="b", node="n2", group="g1", code="no_leader"}', values: 1x30}
+      - {series: 'file_replication_problems{job="j", instance="b", node="n2", group="g1", code="pulling_paused"}', values: 1x30}
+      - {series: 'file_replication_problems{job="j", instance="b", node="n2", group="g1", code="catching_up"}', values: 1x10 stale}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: NodeHasProblem}
+      - eval_time: 16m
+        alertname: NodeHasProblem
+        exp_alerts:
+          - &workaround
+            exp_labels: {severity: warning, job: j, instance: a, node: n1, code: workaround_off}
+            exp_annotations: {summary: "n1 reports workaround_off: look it up under 'Problem codes' in the runbook"}
+          - exp_labels: {severity: warning, job: j, instance: a, node: n1, code: s3_keys_rejected}
+            exp_annotations: {summary: "n1 reports s3_keys_rejected: look it up under 'Problem codes' in the runbook"}
+          - exp_labels: {severity: warning, job: j, instance: b, node: n2, code: s3_keys_rejected}
+            exp_annotations: {summary: "n2 reports s3_keys_rejected: look it up under 'Problem codes' in the runbook"}
+      - {eval_time: 22m, alertname: NodeHasProblem, exp_alerts: [*workaround]}
