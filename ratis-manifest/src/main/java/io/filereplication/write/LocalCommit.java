@@ -6,6 +6,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileToHold;
 import io.filereplication.Lsn;
+import io.filereplication.NodeId;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.StorageException;
 import io.filereplication.fetch.WriteQuorum.Need;
@@ -118,6 +119,8 @@ final class LocalCommit {
     private Need need;
     /** The paths for which this node counts as a holder. */
     private final Set<FilePath> counted = new HashSet<>();
+    /** The origins of the paths that have their content already. An origin holds its file regardless of its filter. */
+    private final Map<FilePath, NodeId> origins = new HashMap<>();
 
     /** Null if there is no condition, or if its check has begun. */
     private @Nullable BooleanSupplier condition;
@@ -215,8 +218,12 @@ final class LocalCommit {
             requireNotAborted();
             counted.clear();
             for (Change.Put put : change.puts()) {
-                if (willKeep(put, node.manifest().get(put.path()))) {
+                FileEntry present = node.manifest().get(put.path());
+                if (willKeep(put, present)) {
                     counted.add(put.path());
+                }
+                if (present != null && present.hasContent(put.sha256(), put.sizeBytes())) {
+                    origins.put(put.path(), present.originNodeId());
                 }
             }
             // Content that is registered already needs holders too: it may have fewer copies than this change requires.
@@ -427,7 +434,7 @@ final class LocalCommit {
     /**
      * Finds holders again if another put was first to register the same content. This node may then not keep a file for
      * which it has counted itself. And the log accepts such content in any round, so the promises may have ended before
-     * it was registered.
+     * it was registered. Holders are also found again if the entry has lost an origin that may be one of them.
      */
     private void onRegistered(ChangeResult decision) {
         // Deletes and empty files also succeed on full disks.
@@ -439,7 +446,11 @@ final class LocalCommit {
         for (Change.Put put : change.puts()) {
             FileEntry present = decision.present().get(put.path());
             boolean isLeaving = !willKeep(put, present) && counted.remove(put.path());
-            if (isLeaving || (isRoundOver && present != null && decision.at().isAfter(present.contentLsn()))) {
+            NodeId origin = origins.get(put.path());
+            boolean hasNewOrigin = origin != null && present != null && !origin.equals(present.originNodeId());
+            if (isLeaving
+                    || hasNewOrigin
+                    || (isRoundOver && present != null && decision.at().isAfter(present.contentLsn()))) {
                 unsafe.add(put);
             }
         }

@@ -168,6 +168,30 @@ final class LocalCommitTest {
         assertThat(call).isCompleted();
     }
 
+    /** The former origin has promised its copy regardless of its filter, which applies to the new entry. */
+    @Test
+    void aPutCountsItsHoldersAgainIfADeleteHasEndedTheEntryOfItsContent() throws Exception {
+        NodeId third = NodeId.of("n3");
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER, third);
+        node.others.put(OTHER, HoldAnswer.held(1, 1));
+        node.others.put(third, HoldAnswer.BUSY);
+        putElsewhere("1", MINE);
+        node.log.meanwhile = () -> {
+            List<Change.Delete> deletes = List.of(new Change.Delete(A, null));
+            node.log.write(OTHER, new Change(node.log.leader.round(), deletes, List.of(), ByteString.EMPTY));
+            node.others.put(OTHER, HoldAnswer.NOT_WANTED);
+        };
+
+        CompletableFuture<?> call = run(change("1", MINE).commitAsync());
+        node.time.advance(Duration.ofSeconds(10));
+        assertThat(written).extracting(FileEntry::originNodeId).containsExactly(OTHER, OneNodesFiles.SELF);
+        assertThat(call).isNotDone();
+
+        node.others.put(third, HoldAnswer.held(node.log.manifest.round(), 1));
+        node.time.advance(Duration.ofSeconds(2));
+        assertThat(call).isCompleted();
+    }
+
     // Giving up.
 
     @Test
