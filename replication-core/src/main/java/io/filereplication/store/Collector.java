@@ -45,7 +45,7 @@ import org.slf4j.LoggerFactory;
  * <p>A file may leave {@code kept/} if all of these are true:
  *
  * <ul>
- *   <li>this node does not need the file to publish an entry that is still missing here
+ *   <li>this node does not need the file to publish an entry that is still missing here, at this path or a new one
  *   <li>no code in this process uses the file, and no {@link Concatenation} is about to
  *   <li>the round in which the file was promised is over
  *   <li>if the file was published through a link, that link is durable
@@ -171,7 +171,13 @@ final class Collector {
 
     /** Schedules the collection of the files that a switch has removed or replaced. Does no I/O. */
     void switched(Switched effect) {
-        removed(Stream.concat(effect.removed().stream(), effect.replaced().values().stream())
+        List<FileEntry> old = Stream.concat(effect.removed().stream(), effect.replaced().values().stream())
+                .toList();
+        old.stream()
+                .filter(MoveDetector.among(old, effect.published()))
+                .map(Names::of)
+                .forEach(losses::endMove);
+        removed(old.stream()
                 .map(entry -> kept.get(Names.of(entry)))
                 .filter(file -> file != null && file.isRemoved())
                 .toList());
@@ -249,14 +255,16 @@ final class Collector {
 
     /** File names of all registered and wanted entries that are missing here. */
     private Set<String> missing() {
+        return missingEntries().map(Names::of).collect(Collectors.toSet());
+    }
+
+    private Stream<FileEntry> missingEntries() {
         ManifestView manifest = host.manifest();
         UnaryOperator<List<FileEntry>> following =
                 page -> manifest.page(page.get(page.size() - 1).path(), PAGE);
         return Stream.iterate(manifest.page(null, PAGE), page -> !page.isEmpty(), following)
                 .flatMap(List::stream)
-                .filter(this::isMissing)
-                .map(Names::of)
-                .collect(Collectors.toSet());
+                .filter(this::isMissing);
     }
 
     // Running a collection. A file that cannot be deleted is retried in the next collection.
@@ -312,7 +320,7 @@ final class Collector {
                 schedule(ROUND_END_DELAY, Kept.NEVER);
             }
             long round = host.round().getAsLong();
-            List<Kept> unneeded = new ArrayList<>(unneeded());
+            List<Kept> unneeded = unneeded();
             if (unneeded.removeIf(file -> file.path() != null && concatenations.needs(file.sha256()))) {
                 schedule(ROUND_END_DELAY, Kept.NEVER);
             }
@@ -341,7 +349,16 @@ final class Collector {
                 .toList();
         Predicate<String> isMissing =
                 all.stream().allMatch(file -> file.path() != null) ? name -> false : missing()::contains;
-        return all.stream().filter(file -> !isNeeded(file, isMissing)).toList();
+        List<Kept> unneeded = all.stream()
+                .filter(file -> !isNeeded(file, isMissing))
+                .collect(Collectors.toCollection(ArrayList::new));
+        if (unneeded.stream().anyMatch(losses::isMoving)) {
+            Set<Sha256> lacking = missingEntries().map(FileEntry::sha256).collect(Collectors.toSet());
+            if (unneeded.removeIf(file -> losses.isMoving(file) && lacking.contains(file.sha256()))) {
+                schedule(LONG_ROUND_END_DELAY, Kept.NEVER);
+            }
+        }
+        return unneeded;
     }
 
     /**
@@ -459,6 +476,7 @@ final class Collector {
             return false;
         }
         journal.neverWrite(file.removal());
+        losses.endMove(file.name());
         if (place == null && file.isLost()) {
             trash.leftEarly(deleted(file));
         }

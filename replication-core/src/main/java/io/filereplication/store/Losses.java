@@ -4,15 +4,19 @@ import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.ManifestView;
+import io.filereplication.Sha256;
 import io.filereplication.disk.Names;
 import io.filereplication.store.LocalFiles.TrashStatus;
 import io.filereplication.trash.Trash;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
+import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -51,6 +55,11 @@ final class Losses {
      * file keeps the deletion time from when its log entry was applied, so that the trash lists the versions in order.
      */
     private final Set<FilePath> overtaken = ConcurrentHashMap.newKeySet();
+    /**
+     * The old paths of moved files by their names in {@code kept/}, unless one switch has done the whole move. These
+     * bytes may be the last copy. Each name starts with the digest.
+     */
+    private final NavigableMap<String, FilePath> moving = new ConcurrentSkipListMap<>();
 
     private volatile boolean isReplaying = true;
 
@@ -80,6 +89,9 @@ final class Losses {
         for (Removed file : decided) {
             if (!collected.contains(file.entry())) {
                 kept.update(file.name(), known -> known.removed(file));
+                if (!file.isLost()) {
+                    moving.put(file.name(), file.entry().path()); // moved, or else discarded
+                }
             }
         }
     }
@@ -109,13 +121,17 @@ final class Losses {
         List<Kept> unpublished = new ArrayList<>();
         long atMillis = host.clock().millis();
         for (FileEntry entry : old) {
-            Removed removed = removed(entry, !isMoved.test(entry), atMillis);
+            boolean isMove = isMoved.test(entry);
+            Removed removed = removed(entry, !isMove, atMillis);
             boolean isAwaited = !journal.lists(entry) && isAwaited(entry);
             boolean isPublished = isAtPath(entry);
             boolean needsRecord = isAwaited || (isPublished && (kept.size() < MAX_RECORDS || !removed.isLost()));
             if (isJournaled && !isPublished) {
                 kept.update(removed.name(), Kept::removalReplayed);
                 continue;
+            }
+            if (isMove && (needsRecord || kept.get(removed.name()) != null)) {
+                moving.put(removed.name(), entry.path()); // before the collector can see the removal
             }
             Kept file = kept.update(
                     removed.name(), known -> needsRecord || !known.isVacant() ? known.removed(removed) : known);
@@ -148,8 +164,24 @@ final class Losses {
     void compared(List<FileEntry> old, List<FileEntry> arrived) {
         for (FileEntry moved :
                 old.stream().filter(MoveDetector.among(old, arrived)).toList()) {
+            moving.put(Names.of(moved), moved.path());
             kept.update(Names.of(moved), file -> file.hasRemovalOf(moved) ? file : file.removed(removed(moved, false)));
         }
+    }
+
+    /** Returns true if the file is the old path of a move whose new path may be missing here. */
+    boolean isMoving(Kept file) {
+        return moving.containsKey(file.name());
+    }
+
+    /** Returns the old paths of such moves of this content. The bytes are still there, or in {@code kept/}. */
+    Collection<FilePath> oldPaths(Sha256 content) {
+        return moving.subMap(content.hex() + "-", content.hex() + ".").values();
+    }
+
+    /** Called when the new path of a moved file is published, or the bytes of its old path are gone. */
+    void endMove(String oldName) {
+        moving.remove(oldName);
     }
 
     /**
@@ -202,6 +234,7 @@ final class Losses {
         }
         boolean isPublishedAgain = registeredEntry != null && journal.has(registeredEntry);
         if (removed != null && (isPublishedAgain || !hasOrGetsFile(file, removed.entry()))) {
+            endMove(file.name());
             return kept.update(file.name(), known -> known.equals(file) ? file.removalOutdated() : known);
         }
         if (registeredEntry != null && entry == null) {

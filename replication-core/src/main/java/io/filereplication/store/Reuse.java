@@ -36,7 +36,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Takes the bytes of a large file from other files on this disk, so that they are not fetched.
+ * Takes the bytes of a large file from other files on this disk, so that they are not fetched. A small file is reused
+ * only for a move, whose old path may have the last copy.
  *
  * <pre>
  *   hold b      a has the content, so kept/b becomes a hard link to a. This node does not know yet what happens to a.
@@ -252,14 +253,45 @@ final class Reuse {
      * Keeps the content of {@code entry} if this disk has it under another path or in the trash, or has its parts. The
      * caller has protected the entry's partial file from other threads, and has found no kept file.
      *
-     * @return true if the content is kept now. Otherwise the entry's partial file may have got its first parts
+     * @return true if the content is kept now. Otherwise the entry's partial file may have got some or all bytes
      */
     boolean find(FileEntry entry, Predicate<Sha256> mayBeArriving) throws StorageException {
         boolean isLarge = ContentIndex.covers(entry.sizeBytes());
         Kept linked = link(entry);
         linked = linked != null ? linked : linkUnregistered(entry, ContentInspector.NO_PROGRESS);
         kept.release(linked);
+        if (linked == null && !isLarge) {
+            copyFromOldPath(entry);
+        }
         return linked != null || (isLarge && (copy(entry) || build(entry, awaitList(entry), mayBeArriving)));
+    }
+
+    /** Writes the bytes of a small moved file into its partial file, which the pull fsyncs with its batch. */
+    private void copyFromOldPath(FileEntry entry) {
+        for (FilePath old : parts.losses().oldPaths(entry.sha256())) {
+            for (String place : List.of(old.value(), Names.inKept(Names.of(old, entry.sha256())))) {
+                try (Disk.Reader in = disk.read(place)) {
+                    if (in != null
+                            && in.stamp().sizeBytes() == entry.sizeBytes()
+                            && contents.hasContent(old, in, entry.sha256())) {
+                        writePartial(entry, in);
+                        return;
+                    }
+                } catch (StorageException e) {
+                    parts.log().failure(LOG, "cannot copy {} to its new path {}", place, entry.path(), e);
+                }
+            }
+        }
+    }
+
+    private void writePartial(FileEntry entry, Disk.Reader in) throws StorageException {
+        ByteBuffer bytes = ByteBuffer.allocate((int) entry.sizeBytes());
+        try (SpaceReservations.Reservation space = parts.space().reserve(entry.sizeBytes());
+                Disk.Writer out = space.create(() -> parts.writeback().write(Names.inPartial(Names.of(entry))))) {
+            if (RecordCodec.fill(in, bytes, 0)) {
+                out.write(bytes.flip(), 0);
+            }
+        }
     }
 
     /**
