@@ -191,6 +191,32 @@ class NodeRunbookIT {
         script.run("bash");
     }
 
+    @Test
+    @Tag("long")
+    void aRemovedNodeBringsBackAnUnavailableFile() throws Exception {
+        startThreeNodes(documentedSecret());
+        script.add("the members lose a file that a removed node has", """
+                lacks_file() { fr status --dir n1 --json --timeout 60s | grep '"unavailable":1'; }
+                works n1 n2 n3
+                fr member remove n3 --dir n1
+                for n in n3 n1 n2; do stop $n; done
+                rm -rf n[12]/files/sales n[12]/files/.filereplication/kept/*
+                for n in n1 n2; do start $n; done
+                await lacks_file
+                """);
+        follow("A file is unavailable", """
+                echo 'node.join = true' >> n3/settings
+                start n3
+                await fr catch-up --dir n1
+                fr member remove n3 --dir n1
+                stop n3
+                await has_members n1 'n1 n2'
+                works n1 n2
+                """);
+
+        script.run("bash");
+    }
+
     /** The manual of earlier releases created the secret without an id. */
     @Test
     @Tag("long")
