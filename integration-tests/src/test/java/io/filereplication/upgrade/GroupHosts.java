@@ -36,11 +36,16 @@ final class GroupHosts {
         this.commands = commands;
     }
 
-    /** Starts the server with this jar, after it has closed the running one. */
-    void start(String server, Path jar) throws IOException {
+    /**
+     * Starts the server with this jar, after it has closed the running one.
+     *
+     * @param launcher a command that runs the JVM, or nothing
+     */
+    void start(String server, Path jar, String... launcher) throws IOException {
         commands.stop(server);
         commands.use(jar);
         List<String> command = commands.java();
+        command.addAll(0, List.of(launcher));
         command.addAll(List.of(
                 "-Dorg.slf4j.simpleLogger.log.org.apache.ratis=error",
                 "-cp",
@@ -77,13 +82,15 @@ final class GroupHosts {
         remove(group, from);
     }
 
-    void put(String group, String server) throws IOException {
+    /** Returns the file at its path on that server. */
+    Path put(String group, String server) throws IOException {
         String name = "file-" + ++puts;
         byte[] content = new byte[FILE_BYTES];
         new SplittableRandom(puts).nextBytes(content);
         Files.write(commands.home().resolve(name), content);
         await(server + " puts " + name, () -> call(server, "put " + group + " " + name));
         filesOf(group).add(name);
+        return rootOf(group, server).resolve(name);
     }
 
     /** Waits until each of these members lists exactly the group's files, and has their bytes. */
@@ -114,8 +121,13 @@ final class GroupHosts {
         }
     }
 
+    void assertRejectsDeletion(String group, String server, Duration timeout) throws IOException {
+        assertThat(call(server, "deleteFiles " + group + " " + timeout.toSeconds()))
+                .startsWith("TIMED_OUT");
+    }
+
     void assertKeepsTheFiles(String group, String server) throws IOException {
-        assertThat(call(server, "deleteFiles " + group + " 1")).startsWith("TIMED_OUT");
+        assertRejectsDeletion(group, server, Duration.ofSeconds(1));
         assertHasTheBytes(group, server);
     }
 
