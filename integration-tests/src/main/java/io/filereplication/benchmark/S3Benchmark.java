@@ -159,7 +159,8 @@ final class S3Benchmark {
                 report.describe("The row heap needs " + 3 * content.bytes() + " free bytes, and is left out");
                 return;
             }
-            new S3Stores(workspace, servers).fr(S3Stores.newestJar(), 1, "-Xmx256m -XX:+ExitOnOutOfMemoryError");
+            new S3Stores(workspace, servers)
+                    .fr(S3Stores.newestJar(), 1, "-Xmx256m -XX:MaxDirectMemorySize=512m -XX:+ExitOnOutOfMemoryError");
             servers.awaitBucket();
             S3Workload workload = new S3Workload(servers, 0);
             String target = BUCKET + "/huge";
