@@ -200,7 +200,8 @@ final class DataStreamConnection {
                 input.close();
                 release();
             }
-        } catch (IOException | RuntimeException e) {
+        } catch (IOException | RuntimeException | OutOfMemoryError e) {
+            MemoryShortages.report(e);
             release();
             // Retired here, because the reader may be gone, and the next request must not get the same client.
             broken();

@@ -7,6 +7,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.log.MemoryShortages;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Outcome;
@@ -123,6 +124,7 @@ public abstract class ChangeDraft implements FileChange {
                 stored().write(bytes);
             } catch (Throwable e) {
                 close(); // the disk may have a part of the bytes
+                MemoryShortages.report(e);
                 throw e;
             }
         }

@@ -10,6 +10,7 @@ import io.filereplication.FileToHold;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.log.MemoryShortages;
 import io.filereplication.manifest.Change;
 import io.filereplication.store.PendingFile;
 import io.filereplication.store.PullStore.HashedCopy;
@@ -95,6 +96,9 @@ final class LocalFileChange extends ChangeDraft {
             source.check().requireUnchanged(copied);
             write(file, buffer.flip());
             return opened(file.finish());
+        } catch (OutOfMemoryError e) { // Java copies the buffer through direct memory
+            MemoryShortages.report(e);
+            throw e;
         }
     }
 

@@ -13,6 +13,7 @@ import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.fetch.SilenceLimit;
 import io.filereplication.fetch.SilentPeerException;
+import io.filereplication.log.MemoryShortages;
 import io.filereplication.serve.AnswerChannel;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.time.ManualScheduler;
@@ -37,6 +38,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -450,6 +452,30 @@ class DataStreamTransportTest {
             }
             again.close();
         }
+    }
+
+    /** A new client allocates direct memory for its event loops. */
+    @Test
+    void aConnectionThatLacksDirectMemoryFailsWithThatReason() throws Exception {
+        Parameters failing = new Parameters() {
+            private final AtomicBoolean isShort = new AtomicBoolean(true);
+
+            @Override
+            public <T> T get(String key, Class<T> type) {
+                if (Thread.currentThread().getName().endsWith("-connector") && isShort.getAndSet(false)) {
+                    throw new OutOfMemoryError("Cannot reserve 49152 bytes of direct buffer memory");
+                }
+                return super.get(key, type);
+            }
+        };
+        DataConnections shared = new DataConnections("test", properties, failing, names, PATIENT);
+        open.add(shared);
+        long shortages = MemoryShortages.count();
+
+        try (PeerTransport.Response response = ofNewGroup(shared).send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+            assertThatThrownBy(() -> response.next(LONG)).hasMessageContaining("direct buffer memory");
+        }
+        assertThat(MemoryShortages.count()).isGreaterThan(shortages);
     }
 
     /** A firewall may have forgotten it. */
