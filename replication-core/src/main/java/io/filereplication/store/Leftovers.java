@@ -58,6 +58,10 @@ final class Leftovers {
         return List.copyOf(entries.keySet());
     }
 
+    boolean has(FilePath path) {
+        return entries.containsKey(path);
+    }
+
     /** Returns the deleted entries of this path, and forgets them. */
     Collection<FileEntry> take(FilePath path) {
         Deque<FileEntry> versions = entries.remove(path);

@@ -448,12 +448,16 @@ final class Publisher {
      */
     private void identify(FilePath path) throws StorageException, InterruptedException {
         contents.recognise(journal.get(path));
-        Collection<FileEntry> versions = leftovers.take(path);
-        if (versions.isEmpty() || manifest.get(path) != null || !journal.trusts(manifest)) {
+        if (!leftovers.has(path)) {
             return;
         }
         PublishedFile known = journal.get(path);
+        // The stat comes first, so that its failure leaves the entries to the next scan.
         Seen seen = contents.stat(path, known);
+        Collection<FileEntry> versions = leftovers.take(path);
+        if (manifest.get(path) != null || !journal.trusts(manifest)) {
+            return;
+        }
         if (seen == null || (known != null && known.isStill(seen))) {
             return;
         }

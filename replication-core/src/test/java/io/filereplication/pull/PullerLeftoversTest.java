@@ -88,6 +88,20 @@ class PullerLeftoversTest {
     }
 
     @Test
+    void aDeleteIsNotForgottenAfterAnErrorEvenIfTheJournalIsLost() {
+        restart(withoutJournal(), 0, entry);
+        node.files.disk.failBelow("db");
+        delete();
+        catchUp();
+        node.assertStillThere(PATH);
+
+        node.files.disk.failBelow(null);
+        node.puller.runCatchUp();
+        node.run();
+        assertDeleted(entry);
+    }
+
+    @Test
     void aDeleteRemovesAFileThatWasNotYetHashedAfterTheJournalWasLost() {
         restart(withoutJournal(), 0, entry);
         node.puller.pause();
