@@ -162,7 +162,7 @@ final class Reuse {
             FilePath former = file.path();
             // Skip a kept file that is also linked at its own path: it may be being registered in place, which the
             // journal does not show yet.
-            if (stamp != null && former != null && !isAt(former, stamp.inode())) {
+            if (stamp != null && former != null && !isAt(former, stamp.inode(), true)) {
                 sources.add(new Source(file.place(), stamp));
             }
         }
@@ -180,11 +180,23 @@ final class Reuse {
         return seen != null && seen.isFile() && seen.stamp().inode() == inode && !contents.hasTwin(path);
     }
 
+    /** Like {@link #isAt(FilePath, long)}, for a path whose error must not stop the file of another path. */
+    private boolean isAt(FilePath path, long inode, boolean afterError) {
+        try {
+            return isAt(path, inode);
+        } catch (StorageException e) {
+            LOG.debug("{} cannot be looked at", path, e);
+            return afterError;
+        }
+    }
+
     /** Returns true if a published file at a path other than {@code path} has this inode and matches {@code filter}. */
     boolean isPublishedElsewhere(FilePath path, Sha256 sha256, long inode, Predicate<PublishedFile> filter)
             throws StorageException {
         for (PublishedFile other : journal.withInode(sha256, inode)) {
-            if (!other.path().equals(path) && filter.test(other) && isAt(other.path(), inode)) {
+            if (!other.path().equals(path)
+                    && filter.test(other)
+                    && isAt(other.path(), inode, other.stamp().inode() == inode)) {
                 return true;
             }
         }

@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
@@ -94,6 +95,25 @@ final class UnreachableDirectoryTest {
 
         assertThat(outcomes.get(0).failure()).hasMessageContaining("cannot enter sick");
         assertThat(disk.published()).containsOnlyKeys(PATH, added.path());
+    }
+
+    /** The node checks the other paths of a large content, so that no two of them share an inode. */
+    @Test
+    void theContentOfAnUnreachableFileIsPublishedAtAnotherPath() throws Exception {
+        byte[] large = bytes(PrefixDigests.CHUNK_BYTES + 1, 1);
+        FileEntry unreachable = entry("sick/large", large, 2);
+        fixture.manifest.register(unreachable);
+        store.keep(List.of(StoreFixture.receive(store, unreachable, large)));
+        store.promise(List.of(unreachable), PullStore.Evidence.VERIFIED_FOR_PUT);
+        store.publish(List.of(unreachable));
+        disk.failBelow("sick");
+
+        fixture.pull(store, "healthy/copy", large, 3);
+        startUnreachable(disk.kill());
+        fixture.pull(store, "healthy/second copy", large, 4);
+
+        assertThat(disk.bytes("healthy/copy")).isEqualTo(large);
+        assertThat(disk.bytes("healthy/second copy")).isEqualTo(large);
     }
 
     @Test
