@@ -150,7 +150,7 @@ public final class StoreSyncs {
     }
 
     /** The sync reports a failed write, which the fetch of the rest would not notice. */
-    public static void joinedPartsAreSyncedBeforeAFetchContinuesThem(Trace trace) throws Exception {
+    public static void concatenatedPartsAreSyncedBeforeAFetchContinuesThem(Trace trace) throws Exception {
         StoreFixture fixture = new StoreFixture();
         byte[] part = new byte[PrefixDigests.CHUNK_BYTES];
         try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
