@@ -69,8 +69,8 @@ final class FileSender {
     /**
      * Creates a sender of {@code files}.
      *
-     * @param isHashedSoon queues a file that must be hashed before it can be sent. Returns false if this node does not
-     *     need the file
+     * @param isHashedSoon queues a file that must be hashed before it can be sent. Returns false if this node knows
+     *     that it does not need the file
      */
     FileSender(
             FileSource files,
@@ -160,8 +160,7 @@ final class FileSender {
                 return isAllowed(wanted) ? sendRange(peer, item, wanted, file, response) : RefusalCode.BAD_OFFSET;
             }
         }
-        boolean willBeHashed =
-                opening instanceof LocalFiles.Opening.NotReady && (isHashedSoon.test(wanted) || files.isReplaying());
+        boolean willBeHashed = opening instanceof LocalFiles.Opening.NotReady && isHashedSoon.test(wanted);
         // After FILE_NOT_HERE, a peer waits for its relay to begin. After BUSY, it tries the next member at once.
         return willBeHashed || files.cannotRelay(wanted.path(), wanted.sha256())
                 ? RefusalCode.BUSY

@@ -97,9 +97,10 @@ public final class FileServer implements AutoCloseable {
                 files,
                 wanted -> {
                     FileEntry entry = manifest.get(wanted.path());
-                    return entry != null
-                            && entry.hasContent(wanted.sha256(), wanted.sizeBytes())
-                            && verifySoon.test(entry);
+                    // This manifest may be behind the peer's, and the entry that it lacks will start the hash.
+                    return entry == null
+                            || !entry.hasContent(wanted.sha256(), wanted.sizeBytes())
+                            || verifySoon.test(entry);
                 },
                 holdHandler,
                 null,

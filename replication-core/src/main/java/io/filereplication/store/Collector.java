@@ -159,10 +159,6 @@ final class Collector {
         }
     }
 
-    boolean isOpened() {
-        return isOpened;
-    }
-
     boolean isAllowed() {
         return isOpened && host.manifest().isSettled() && journal.trusts(host.manifest());
     }

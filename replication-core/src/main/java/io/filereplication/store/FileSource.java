@@ -28,14 +28,6 @@ public interface FileSource {
     }
 
     /**
-     * Returns true while the manifest may be older than the files, so that it cannot tell which copies are needed. Does
-     * not block.
-     */
-    default boolean isReplaying() {
-        return false;
-    }
-
-    /**
      * Marks all copies of this content of {@code path} as possibly corrupt. They are hashed before they are used again.
      * Durable on return.
      */

@@ -313,11 +313,6 @@ public final class Store implements LocalFiles {
         return mayHaveContent || isRecorded || hasDoubtedCopy ? new Opening.NotReady() : new Opening.NotHere();
     }
 
-    @Override
-    public boolean isReplaying() {
-        return !collector.isOpened();
-    }
-
     private @Nullable OpenBytes openPublishedOrKept(FilePath path, Sha256 sha256, long sizeBytes)
             throws StorageException {
         Disk.Reader in = readPublishedOrKept(path, sha256, sizeBytes);

@@ -244,6 +244,22 @@ class FileServerTest {
         }
     }
 
+    /** The peer has applied the file's entry, and this node has not. Its copy may be the only one. */
+    @Test
+    void aHolderThatIsBehindDoesNotDenyAKeptFileAfterAReadError() throws Exception {
+        byte[] small = SampleFiles.content(5, 100);
+        FileEntry held = SampleFiles.entry("held", 6, SERVER, small);
+        try (WatchedStore store =
+                        new WatchedStore(new MemoryDisk(), node.manifest, any -> true, scheduler, () -> Instant.EPOCH);
+                PendingFile kept = store.put(held.path(), small)) {
+            store.files().opened();
+            store.files().doubt(held.path(), kept.sha256());
+            node.serve(store.files());
+
+            assertRejected(RefusalCode.BUSY, WantedRange.of(held, 0, 100));
+        }
+    }
+
     private void assertSent(FileEntry file, byte[] bytes) throws IOException, WireException {
         List<ResponseMessage> answer = exchange(WantedRange.of(file, 0, bytes.length));
         assertThat(answer).hasSize(3);
