@@ -23,6 +23,8 @@ import org.junit.jupiter.params.provider.FieldSource;
 final class CheckersBiteTest {
     private static final int SEEDS = 400;
     private static final int KERNELS = 2;
+    /** The complaint about a change of members that has lost a file. */
+    private static final String LOSS = "no voter has its file";
 
     /**
      * A part with a bug.
@@ -73,6 +75,22 @@ final class CheckersBiteTest {
                     "(stalls) a silent connection is never replaced",
                     BrokenPromises::keepsSilentConnections,
                     "a put is not acknowledged"),
+            new Bug(
+                    "(members) a voter that is behind by more than its queue counts as a copy",
+                    BrokenMembership::infersFromCounters,
+                    LOSS,
+                    1),
+            new Bug(
+                    "(members) a holder denies a file that it cannot read",
+                    BrokenMembership::deniesAfterErrors,
+                    LOSS,
+                    1),
+            new Bug("(members) a denial outlasts a change of the members", BrokenMembership::trustsOldDenials, LOSS, 1),
+            new Bug(
+                    "(members) a member that has returned is replaced",
+                    BrokenMembership::checksSilenceOnce,
+                    "although it has returned",
+                    1),
             new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 21),
             new Bug(
                     "an older version's bytes are continued with a newer one's",

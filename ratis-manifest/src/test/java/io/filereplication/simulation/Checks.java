@@ -13,6 +13,7 @@ import io.filereplication.pull.PullProbe;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerStats;
+import io.filereplication.status.NodeStatus;
 import io.filereplication.store.PublishedFile;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -92,7 +93,6 @@ final class Checks {
         this.world = world;
         this.counts = world.counts();
         this.wanted = wanted;
-        world.nodes().forEach(node -> seen.put(node, new Seen()));
     }
 
     List<String> violations() {
@@ -102,20 +102,17 @@ final class Checks {
     void violated(SimulatedNode node, String what) {
         String line = String.format("%s at %.6f s: %s", node, world.kernel().now() / 1e9, what);
         world.kernel().trace().comment("VIOLATION " + line);
-        if (violations.size() < MAX_VIOLATIONS && told.add(node + what)) {
+        boolean isWanted = wanted.isFoundIn(line);
+        if ((isWanted || violations.size() < MAX_VIOLATIONS) && told.add(node + what)) {
             violations.add(line);
-            if (wanted.isFoundIn(line)) {
+            if (isWanted) {
                 world.kernel().endAll();
             }
         }
     }
 
     private Seen seen(SimulatedNode node) {
-        Seen known = seen.get(node);
-        if (known == null) {
-            throw new IllegalStateException("Not a node of this world: " + node);
-        }
-        return known;
+        return seen.computeIfAbsent(node, first -> new Seen());
     }
 
     /** The bytes that the path shows, as the book has them; null if there are none. */
@@ -129,7 +126,7 @@ final class Checks {
      */
     void registered(Life origin, FilePath path, Sha256 sha256, long round) {
         List<NodeId> holders = new ArrayList<>();
-        for (SimulatedNode node : world.nodes()) {
+        for (SimulatedNode node : world.allNodes()) {
             // A holder keeps its own name, so the application's file at the path does not matter, unless the disk has
             // no links.
             boolean isHolder = node.wasOverwritten(path, round)
@@ -571,6 +568,34 @@ final class Checks {
             missingUpTo(life, upTo, "it says that it is caught up");
         }
         missingUpTo(life, puller.caughtUpIndex(), "caughtUpIndex is " + puller.caughtUpIndex());
+        if (life.isOpen()) {
+            hasEveryFile(life, life.status());
+        }
+    }
+
+    /** A change of members relies on this claim, so a file may only be missing if it is on no member's disk. */
+    void hasEveryFile(Life life, NodeStatus status) {
+        SimulatedNode node = life.node();
+        for (FileEntry entry : world.log().head().entries().values()) {
+            long index = entry.contentLsn().index();
+            if (!node.wants(entry)
+                    || !status.hasEveryFileUpTo(index)
+                    || isHere(node, entry)
+                    || node.hasIntact(entry.path(), entry.sha256())) {
+                continue;
+            }
+            List<SimulatedNode> holders = life.apply().members().stream()
+                    .map(world::node)
+                    .filter(member -> !member.isRetired() && member.hasIntact(entry.path(), entry.sha256()))
+                    .toList();
+            if (counts.fails(Check.EXCUSED_FILE_IS_ON_NO_MEMBER, !holders.isEmpty())
+                    && !counts.excuses(
+                            Excuse.EXCUSED_WITH_DAMAGE, node.injured().contains(entry.path()))) {
+                violated(
+                        node,
+                        "it says that it has every file up to " + index + ", but " + entry + " is only on " + holders);
+            }
+        }
     }
 
     private void missingUpTo(Life life, long index, String claim) {

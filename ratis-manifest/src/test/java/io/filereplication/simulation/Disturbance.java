@@ -45,10 +45,18 @@ final class Disturbance {
     static final int CRASH = 43;
     /** An action: a node is closed and started again. */
     static final int RESTART = 52;
+    /** An action: a published file rots. */
+    static final int ROT = 71;
+    /** An action: the clock of a node jumps. */
+    static final int JUMP_CLOCK = 81;
+    /** An action: the members change, without any precaution. */
+    static final int SET_MEMBERS = 85;
     /** An action: a node pulls nothing for a while. */
     static final int PAUSE = 90;
     /** An action: the bandwidth of a node is limited. */
     static final int LIMIT = 94;
+    /** An action: a node takes the next step in the rotation of the secret. */
+    static final int ROTATE = 97;
     /** An action: a node cannot write its Raft log any more. */
     static final int FAIL_LOG = 100;
     /** An action that only {@link Variant#MOVES} has: registered files are moved, copied or concatenated. */
@@ -146,7 +154,8 @@ final class Disturbance {
         }
     }
 
-    private void act() {
+    /** Does one action, which the variant may choose. */
+    void act() {
         int what = world.variant().action(faults.below(107));
         SimulatedNode node = any(world.nodes());
         if (what < 10) {
@@ -273,7 +282,9 @@ final class Disturbance {
             long[] rates = {20, 50, 100, 1_000};
             life.limit(OptionalLong.of(rates[faults.below(rates.length)]));
             later(60 * SECOND, () -> life.limit(OptionalLong.empty()));
-            putBurst(any(world.nodes().stream().filter(other -> other != node).toList()));
+            List<SimulatedNode> others =
+                    world.nodes().stream().filter(other -> other != node).toList();
+            putBurst(others.isEmpty() ? node : any(others));
         }
     }
 
@@ -301,11 +312,12 @@ final class Disturbance {
         faults.felt(FaultKind.SECRET_ROTATED, node);
     }
 
-    private <T> T any(List<T> list) {
+    <T> T any(List<T> list) {
         return list.get(faults.below(list.size()));
     }
 
-    private void later(long atMost, Runnable action) {
+    /** Plans the end of a harm. */
+    void later(long atMost, Runnable action) {
         planned++;
         kernel.at(
                 faults.between(1_000_000, atMost),

@@ -58,8 +58,11 @@ final class Ending {
         if (unrest == null) {
             inspect(true);
         }
-        // Callers have no scrub that would find the loss.
-        if (unrest == null && !world.variant().hasCallers() && world.faults().below(ONE_LOSES_EVERYTHING) == 0) {
+        // Callers have no scrub that would find the loss, and a single node gets no denial.
+        if (unrest == null
+                && !world.variant().hasCallers()
+                && world.nodes().size() > 1
+                && world.faults().below(ONE_LOSES_EVERYTHING) == 0) {
             unrest = loseEveryCopy();
         }
         if (unrest == null && world.faults().below(ONE_WAITS_FOR_A_DAY) == 0) {

@@ -67,6 +67,8 @@ enum Excuse {
 
     /** The workload has corrupted a file or a message. */
     BYTES_WERE_CORRUPTED(Check.HEALTHY_BYTES_MATCH),
+    /** The bad file is the one at the path. The node also has a kept copy, which it must hash before it denies it. */
+    KEPT_COPY_MAY_BE_INTACT(Check.BAD_COPY_IS_NOT_OFFERED),
 
     // Calls.
 
@@ -79,6 +81,8 @@ enum Excuse {
 
     /** The workload has damaged or removed the file, and the node may not know that yet. */
     CAUGHT_UP_WITH_DAMAGE(Check.CAUGHT_UP_NODE_HAS_FILE),
+    /** The same for {@code hasEveryFileUpTo}. */
+    EXCUSED_WITH_DAMAGE(Check.EXCUSED_FILE_IS_ON_NO_MEMBER),
     /** The disk has failed since the chunks were verified. */
     PARTIAL_FILE_IN_DOUBT(Check.FETCH_RESUMES),
     /** A fetch, a hold request or the probe of a relay has failed for each other peer. */
@@ -116,6 +120,8 @@ enum Excuse {
     SNAPSHOT_SUGGESTS_MOVE(Check.TRASH_HAS_LOST_VERSION),
     /** No node has published the version, and a snapshot has hidden its loss from each holder. */
     SNAPSHOT_HID_LOSS(Check.TRASH_HAS_LOST_VERSION),
+    /** A change of members does not move the trash. */
+    TRASH_LEFT_WITH_MEMBER(Check.TRASH_HAS_LOST_VERSION),
     /** A listing skips a part of the trash that it cannot read. */
     LISTING_MET_DISK_FAULT(Check.LISTINGS_OF_TRASH_AGREE),
     /** Without hard links, a restore renames its file, and a listing may miss it meanwhile. */
@@ -137,6 +143,17 @@ enum Excuse {
     VIEW_AWAITS_DAMAGED_FILE(Check.FOLLOWED_VIEW_IS_CURRENT),
     /** A view consists of hard links, so it shows damage that has left the file's size and time unchanged. */
     VIEW_SHOWS_SILENT_DAMAGE(Check.VIEW_HAS_REGISTERED_BYTES),
+
+    // Changes of members.
+
+    /** The workload has damaged or removed copies, and enough voters would have the file otherwise. */
+    COPY_WAS_DAMAGED(Check.EARLIER_FILE_HAS_NEEDED_COPIES),
+    /** The workload has destroyed the last copy since the round ended. */
+    LAST_COPY_WENT_DURING_CHANGE(Check.EARLIER_FILE_HAS_NEEDED_COPIES),
+    /** The workload has destroyed a copy, or the disk that had it. */
+    COPY_WAS_DESTROYED(Check.REMOVAL_LEAVES_A_COPY),
+    /** The leaving voter has put a single copy, because it was silent or had restarted since the last notice. */
+    NOTICE_WAS_MISSED(Check.REMOVAL_LEAVES_A_COPY),
     ;
 
     private final Check check;

@@ -25,6 +25,7 @@ import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.status.NodeHealth;
+import io.filereplication.status.NodeStatus;
 import io.filereplication.status.RemovalNotice;
 import io.filereplication.status.TermReport;
 import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
@@ -50,6 +51,7 @@ import java.util.ArrayDeque;
 import java.util.Collections;
 import java.util.Deque;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -110,6 +112,8 @@ final class Life {
     private final ClusterSecrets secrets;
     /** The tasks whose linearizable reads do not wait; see {@link #pastBarrier}. */
     private final Set<Task> pastBarrier = new HashSet<>();
+
+    private final Set<NodeId> displaced = new HashSet<>();
 
     private int serving;
     /** The parts to close, the newest first. */
@@ -251,7 +255,7 @@ final class Life {
                 new GroupFiles.Log(manifest, writer, this::awaitBarrier, nodeHealth, Duration.ZERO),
                 new GroupFiles.Peers(
                         members,
-                        members,
+                        this::withDisks,
                         world.variant()::hasOtherHistory,
                         new Credentials(secrets, "simulated", GROUP, node.id()),
                         world.network().transportOf(node, process),
@@ -404,6 +408,20 @@ final class Life {
         return voters;
     }
 
+    /** The members that may have files, as far as this process knows. */
+    Set<NodeId> withDisks() {
+        Set<NodeId> withDisks = new LinkedHashSet<>(members());
+        withDisks.removeAll(displaced);
+        return withDisks;
+    }
+
+    /** A new node replies at the address of {@code member}, so the disk of that member is gone. */
+    void noticeDisplaced(NodeId member) {
+        if (parts != null && displaced.add(member)) {
+            parts.puller.topologyChanged();
+        }
+    }
+
     private void membersBecomeKnown() {
         membersKnown = true;
         Puller made = puller();
@@ -468,6 +486,30 @@ final class Life {
 
     NodeHealth health() {
         return Objects.requireNonNull(nodeHealth, "The files are not open yet");
+    }
+
+    /** The status, with the numbers that a real node reports. The leader and its term never change. */
+    NodeStatus status() {
+        Puller puller = Objects.requireNonNull(puller(), "The files are not open yet");
+        Map<String, Long> statistics = new LinkedHashMap<>(puller.stats().toMap());
+        statistics.putAll(health().statistics());
+        world.variant().statistics(statistics, this);
+        return new NodeStatus(
+                id(),
+                world.variant().votes(id()) ? NodeStatus.Role.FOLLOWER : NodeStatus.Role.LISTENER,
+                NodeId.of("leader"),
+                1,
+                manifest.appliedIndex(),
+                manifest.appliedIndex(),
+                manifest.count(),
+                manifest.bytes(),
+                puller.fullyCaughtUp(),
+                puller.catchUpCompleted(),
+                world.variant().reportsCaughtUpIndex() ? puller.caughtUpIndex() : -1,
+                List.of(),
+                List.of(),
+                List.of(),
+                statistics);
     }
 
     Writer writer() {

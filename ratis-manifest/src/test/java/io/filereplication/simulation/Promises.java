@@ -320,7 +320,7 @@ final class Promises {
     }
 
     private List<NodeId> idsOf(Predicate<SimulatedNode> isMeant) {
-        return world.nodes().stream().filter(isMeant).map(SimulatedNode::id).toList();
+        return world.allNodes().stream().filter(isMeant).map(SimulatedNode::id).toList();
     }
 
     /** The call was told that it had no effect. Only attributes that no other call has can show an effect. */
@@ -544,15 +544,19 @@ final class Promises {
         long committedAt = committed.get(entry.version());
         boolean wasEmptied =
                 emptyings.stream().anyMatch(each -> each.covers(entry.path()) && each.endNanos >= loss.nanos());
-        boolean wasDamaged = world.nodes().stream()
+        boolean wasDamaged = world.allNodes().stream()
                 .anyMatch(node -> node.wasDamaged(entry.path()) || node.hasRottedThroughLink(nameOf(entry)));
+        boolean hasLeft = world.allNodes().stream()
+                .anyMatch(node ->
+                        node.isRetired() && (node.keepsWhole(entry) || node.hasIntact(entry.path(), entry.sha256())));
         boolean wasSkipped = installedAt > loss.step() || lastUnreplayedPosition >= loss.position();
         return counts.excuses(Excuse.TRASH_WAS_EMPTIED, wasEmptied)
                 || counts.excuses(Excuse.TRASH_WAS_FULL, evictedAt >= committedAt)
                 || counts.excuses(Excuse.JOURNAL_WAS_LOST, journalLostAt >= committedAt)
                 || counts.excuses(Excuse.LOST_VERSION_WAS_DAMAGED, wasDamaged)
                 || counts.excuses(Excuse.SNAPSHOT_SUGGESTS_MOVE, wasSkipped && hasTwin(entry))
-                || counts.excuses(Excuse.SNAPSHOT_HID_LOSS, isUnknownToAllHolders(loss));
+                || counts.excuses(Excuse.SNAPSHOT_HID_LOSS, isUnknownToAllHolders(loss))
+                || counts.excuses(Excuse.TRASH_LEFT_WITH_MEMBER, hasLeft);
     }
 
     private void requireNotEmptied(Life life, FileEntry version) {

@@ -33,18 +33,20 @@ final class Rotation implements AutoCloseable {
         }
     }
 
-    Rotation(Kernel kernel, int count) {
+    Rotation(Kernel kernel) {
         this.kernel = kernel;
         try {
             directory = Files.createTempDirectory("simulated-secrets");
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        for (int i = 0; i < count; i++) {
-            RotatedSecrets secrets = new RotatedSecrets(directory.resolve("n" + i), kernel::now);
-            secrets.write(ids(0));
-            nodes.add(new Node(secrets));
-        }
+    }
+
+    /** Gives the next node the first secret. */
+    void addNode() {
+        RotatedSecrets secrets = new RotatedSecrets(directory.resolve("n" + nodes.size()), kernel::now);
+        secrets.write(ids(0));
+        nodes.add(new Node(secrets));
     }
 
     /** A temporary directory, whose files {@link #close} deletes. */

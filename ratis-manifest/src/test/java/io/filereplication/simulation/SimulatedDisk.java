@@ -60,6 +60,8 @@ final class SimulatedDisk implements Disk {
         SLOW,
         /** No call returns. */
         HANGING,
+        /** No file can be opened or read. */
+        UNREADABLE,
         READ_ONLY
     }
 
@@ -77,6 +79,9 @@ final class SimulatedDisk implements Disk {
         } else if (node.condition() == Condition.READ_ONLY && changes) {
             faults.felt(FaultKind.STORAGE_ERROR, node);
             throw new StorageException(READ_ONLY_ERROR);
+        } else if (node.condition() == Condition.UNREADABLE && (what.equals("open") || what.equals("read"))) {
+            faults.felt(FaultKind.STORAGE_ERROR, node);
+            throw new StorageException("Injected: Input/output error");
         }
     }
 

@@ -154,6 +154,11 @@ final class SimulatedNode {
         return !process.hasEnded();
     }
 
+    /** See {@link World#retire}. */
+    boolean isRetired() {
+        return !world.nodes().contains(this);
+    }
+
     // Beginning and ending.
 
     /** Starts the process, once the one before is gone, unless somebody else is faster. */
@@ -163,7 +168,7 @@ final class SimulatedNode {
         while (!last.isGone()) {
             kernel.pause(1_000_000);
         }
-        if (process != last) {
+        if (process != last || isRetired()) {
             return;
         }
         if (powerLost) {

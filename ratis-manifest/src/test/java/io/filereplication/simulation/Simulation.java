@@ -13,6 +13,8 @@ final class Simulation {
     /** Ten times as many as a usual seed has. A loop whose turns take time would otherwise run for hours. */
     private static final long MAX_STEPS = 150_000;
 
+    private static final long MAX_STEPS_OF_MEMBER_CHANGES = 500_000;
+
     private static final long TIMEOUT_SECONDS = 600;
     /** Enough for a healthy cluster, and half as long to simulate. */
     private static final long KNOWN_BUG_TIMEOUT_SECONDS = 300;
@@ -55,9 +57,9 @@ final class Simulation {
         int nodes = random.nextInt(4) == 0 ? 4 : 3;
         int actions = LEAST_ACTIONS + random.nextInt(MAX_ACTIONS - LEAST_ACTIONS);
         Kernel kernel = new Kernel(random.nextLong(), switchPermille, pool, trace);
-        kernel.limitSteps(MAX_STEPS);
         long worldSeed = random.nextLong();
         Variant chosen = variant.forSeed(random);
+        kernel.limitSteps(chosen instanceof MemberChanges.Settings ? MAX_STEPS_OF_MEMBER_CHANGES : MAX_STEPS);
         World world = new World(kernel, worldSeed, chosen.nodes(nodes), chosen, wanted);
         long timeout = wanted.complaint() == null ? TIMEOUT_SECONDS : KNOWN_BUG_TIMEOUT_SECONDS;
         Disturbance disturbance = new Disturbance(world, actions);
@@ -70,6 +72,8 @@ final class Simulation {
                     new Placements(world, ending).run();
                 } else if (chosen instanceof VoterRemovals.Settings) {
                     new VoterRemovals(world, ending).run();
+                } else if (chosen instanceof MemberChanges.Settings settings) {
+                    new MemberChanges(settings, world, disturbance, ending).run();
                 } else if (!chosen.hasCallers()) {
                     disturbance.run();
                     ending.run();

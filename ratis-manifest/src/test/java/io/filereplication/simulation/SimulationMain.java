@@ -24,7 +24,8 @@ final class SimulationMain {
             "simulation.callers", Variant.CALLERS,
             "simulation.stalls", Variant.STALLS,
             "simulation.placements", Placements.VARIANT,
-            "simulation.removals", VoterRemovals.VARIANT);
+            "simulation.removals", VoterRemovals.VARIANT,
+            "simulation.membership", MemberChanges.VARIANT);
 
     private static final Variant VARIANT = WORKLOADS.keySet().stream()
             .sorted()

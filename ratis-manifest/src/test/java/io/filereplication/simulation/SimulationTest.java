@@ -17,6 +17,7 @@ final class SimulationTest {
     private static final long SEEDS_WITH_STALLS = 6;
     private static final long SEEDS_WITH_PLACEMENTS = 10;
     private static final long SEEDS_WITH_REMOVALS = 6;
+    private static final long SEEDS_WITH_MEMBER_CHANGES = 8;
     /** Few, because large files are slow to simulate. */
     private static final long SEEDS_WITH_MOVES = 6;
 
@@ -93,9 +94,19 @@ final class SimulationTest {
 
     @Test
     @Tag("long")
+    void sequencesOfMemberChangesLoseNoFile() {
+        SeedRange.Result result =
+                new SeedRange(FIRST, SEEDS_WITH_MEMBER_CHANGES, () -> MemberChanges.VARIANT).run(KERNELS);
+
+        assertThat(result.reports()).as(result.summary()).isEmpty();
+    }
+
+    @Test
+    @Tag("long")
     void theSameSeedGivesTheSameTrace() {
         runTwice(1, Placements.VARIANT);
         runTwice(1, VoterRemovals.VARIANT);
+        runTwice(1, MemberChanges.VARIANT);
         LongStream.rangeClosed(1, 4).forEach(seed -> runTwice(seed, Variant.NONE));
         LongStream.rangeClosed(1, 4).forEach(seed -> runTwice(seed, Variant.CALLERS));
     }

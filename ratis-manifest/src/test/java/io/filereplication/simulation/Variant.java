@@ -19,6 +19,7 @@ import io.filereplication.time.BandwidthLimits;
 import io.filereplication.trash.TrashLimits;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.SplittableRandom;
@@ -227,6 +228,14 @@ interface Variant {
     default boolean votes(NodeId member) {
         return true;
     }
+
+    /** False switches off the second guard of a change of members, which needs a voter that reports all files. */
+    default boolean reportsCaughtUpIndex() {
+        return true;
+    }
+
+    /** May change the statistics in the status of {@code life}. */
+    default void statistics(Map<String, Long> statistics, Life life) {}
 
     default ManifestView manifestForPuller(ManifestView manifest, SimulatedNode node) {
         return manifest;

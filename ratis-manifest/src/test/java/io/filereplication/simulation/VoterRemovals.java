@@ -6,23 +6,13 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
-import io.filereplication.plugin.GroupOfIds;
-import io.filereplication.status.MemberAnswer;
-import io.filereplication.status.NodeStatus;
-import io.filereplication.status.RemovalNotice;
-import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.OptionalLong;
 import java.util.Set;
-import java.util.TreeMap;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.function.Predicate;
-import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
  * The real {@code MemberChange} removes a voter while that voter and another member put files with {@code copies(1)}.
@@ -39,7 +29,6 @@ final class VoterRemovals {
     private static final int REMOVALS = 2;
     private static final int MAX_PUTS = 15;
     private static final Duration TIMEOUT = Duration.ofMinutes(3);
-    private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
 
     /** Three voters with the default limits. A fourth node is a listener. */
     static class Settings implements Variant {
@@ -86,15 +75,9 @@ final class VoterRemovals {
                 return;
             }
             new Removal().run();
-            setMembers(Set.copyOf(world.ids()));
+            world.setMembers(Set.copyOf(world.ids()));
             kernel.pause(faults.between(0, 120 * SECOND)); // the notices may expire
         }
-    }
-
-    private void setMembers(Set<NodeId> members) {
-        world.log().setMembers(members);
-        kernel.note("members", members.size());
-        kernel.signal(world.log().grew);
     }
 
     private Life anyLife(Predicate<NodeId> among) {
@@ -103,13 +86,15 @@ final class VoterRemovals {
                 world.node(ids.get(faults.below(ids.size()))).life());
     }
 
-    /** One removal. Stands for {@code RatisGroup} on the operator's node. */
-    private final class Removal extends GroupOfIds {
-        private final Life operator = anyLife(id -> true);
+    private final class Removal extends SimulatedGroup {
         private final SimulatedNode leaving = anyLife(world.variant()::votes).node();
         private final List<Task> writers = new ArrayList<>();
         private boolean restartsLeaving = operator.node() != leaving && faults.below(3) == 0;
         private boolean isRemoved;
+
+        Removal() {
+            super(anyLife(id -> true));
+        }
 
         void run() {
             if (faults.below(2) == 0) {
@@ -127,7 +112,7 @@ final class VoterRemovals {
                     () -> operator.calls().make("remove", () -> {
                         change(operator.scheduler()).remove(RaftIds.peerId(leaving.id()), TIMEOUT);
                     })));
-            if (world.counts().fails(Check.REMOVAL_COMPLETES, !isRemoved)) {
+            if (world.counts().fails(Check.CHANGE_OF_MEMBERS_COMPLETES, !isRemoved)) {
                 world.checks().violated(leaving, "it was not removed, although all members work");
             }
             writers.forEach(kernel::join);
@@ -170,85 +155,14 @@ final class VoterRemovals {
         }
 
         @Override
-        protected Set<NodeId> ids() {
-            return operator.apply().members();
-        }
-
-        @Override
-        protected boolean votes(NodeId member) {
-            return world.variant().votes(member);
-        }
-
-        @Override
-        protected void commit(Set<NodeId> members) {
-            kernel.pause(faults.between(0, SECOND / 2));
-            setMembers(members);
+        void committed() {
             isRemoved = true;
             world.log().head().entries().values().forEach(this::requireOnRemainingVoter);
         }
 
-        @Override
-        public long endRound() throws IOException, InterruptedException {
-            long unused = writeEntry();
-            return operator.calls().files().endRound();
-        }
-
-        @Override
-        public long writeEntry() throws IOException, InterruptedException {
-            try {
-                var unused = operator.scheduler().get(operator.writer().awaitCurrent());
-            } catch (ExecutionException e) {
-                throw new IOException("No log entry could be written: " + e);
-            }
-            return operator.manifest().appliedIndex();
-        }
-
-        /** Waits here, because the caller's {@code join} would block the kernel. */
-        @Override
-        public CompletableFuture<OptionalLong> announceRemoval(NodeId member) {
-            CompletableFuture<ByteString> reply = member.equals(operator.id())
-                    ? CompletableFuture.completedFuture(operator.respond(RemovalNotice.REQUEST))
-                    : operator.raft().send(member, RemovalNotice.REQUEST);
-            try {
-                boolean hasReplied = operator.scheduler().await(reply, MEMBER_TIMEOUT);
-                return CompletableFuture.completedFuture(
-                        hasReplied ? RemovalNotice.idOf(reply.join()) : OptionalLong.empty());
-            } catch (InterruptedException e) {
-                throw new AssertionError("Nobody interrupts the operator", e);
-            }
-        }
-
-        @Override
-        public Map<NodeId, MemberAnswer<NodeStatus>> statuses() {
-            Map<NodeId, MemberAnswer<NodeStatus>> replies = new TreeMap<>();
-            for (var node : world.nodes()) {
-                long index = node.life().puller().caughtUpIndex();
-                replies.put(
-                        node.id(),
-                        new MemberAnswer.Answered<>(new NodeStatus(
-                                node.id(),
-                                NodeStatus.Role.FOLLOWER,
-                                null,
-                                1,
-                                index,
-                                index,
-                                0,
-                                0,
-                                true,
-                                true,
-                                index,
-                                List.of(),
-                                List.of(),
-                                List.of(),
-                                node.life().puller().stats().toMap())));
-            }
-            kernel.pause(world.network().latency());
-            return replies;
-        }
-
         /** The files have been checked by now, so this is the worst moment for a pause or a restart. */
         @Override
-        public Map<NodeId, String> notFollowing(long index) {
+        public Map<NodeId, String> notFollowing(long index) throws InterruptedException {
             if (faults.below(2) == 0) {
                 world.nodes().forEach(node -> node.life().pauseFor(5 * SECOND));
             }
@@ -256,7 +170,7 @@ final class VoterRemovals {
                 restartsLeaving = false;
                 restartLeaving();
             }
-            return behind(life -> life.manifest().appliedIndex() < index);
+            return super.notFollowing(index);
         }
 
         /** The new process knows no notice. */
@@ -268,15 +182,6 @@ final class VoterRemovals {
             }
             beginWriting(leaving);
             kernel.pause(faults.between(0, SECOND));
-        }
-
-        private Map<NodeId, String> behind(Predicate<Life> isBehind) {
-            Map<NodeId, String> reasons = new TreeMap<>();
-            world.nodes().stream()
-                    .filter(node -> isBehind.test(node.life()))
-                    .forEach(node -> reasons.put(node.id(), "it is behind"));
-            kernel.pause(world.network().latency());
-            return reasons;
         }
     }
 }

@@ -26,6 +26,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -45,10 +46,12 @@ final class World {
     private final Rotation rotation;
     private final Variant variant;
     private final int copies;
-    private final List<SimulatedNode> nodes = new ArrayList<>();
+    private final List<SimulatedNode> allNodes = new ArrayList<>();
     private final Set<Method> returned = new HashSet<>();
     private final Set<ByteString> attached = new HashSet<>();
     private SimulatedProcess leader;
+    /** Immutable, because a task can lose its turn while it iterates. */
+    private List<SimulatedNode> nodes = List.of();
 
     World(Kernel kernel, long seed, int nodeCount, Variant variant, Wanted wanted) {
         this.kernel = kernel;
@@ -57,16 +60,32 @@ final class World {
         this.faults = new Faults(kernel, seed, variant);
         this.network = new Network(kernel, faults);
         this.book = new Book(seed);
-        for (int i = 1; i <= nodeCount; i++) {
-            SimulatedNode node = new SimulatedNode(this, i);
-            nodes.add(node);
-            network.add(node);
+        this.rotation = new Rotation(kernel);
+        for (int i = 0; i < nodeCount; i++) {
+            addNode();
         }
         this.leader = kernel.process("leader");
         this.log = new ReplicatedLog(book, new TreeSet<>(ids()));
         this.checks = new Checks(this, wanted);
         this.promises = new Promises(this);
-        this.rotation = new Rotation(kernel, nodeCount);
+    }
+
+    /** Adds a machine with a new id and an empty disk. It does not run yet. */
+    SimulatedNode addNode() {
+        SimulatedNode node = new SimulatedNode(this, allNodes.size() + 1);
+        allNodes.add(node);
+        nodes = Stream.concat(nodes.stream(), Stream.of(node)).toList();
+        network.add(node);
+        rotation.addNode();
+        return node;
+    }
+
+    /** The machine never runs again. Its disk stays as it is, for the checkers. */
+    void retire(SimulatedNode node) {
+        nodes = nodes.stream().filter(other -> other != node).toList();
+        if (node.isUp()) {
+            node.end();
+        }
     }
 
     List<NodeId> ids() {
@@ -160,12 +179,18 @@ final class World {
         return copies;
     }
 
+    /** The machines that are in use. */
     List<SimulatedNode> nodes() {
         return nodes;
     }
 
+    /** Includes the retired machines. */
+    List<SimulatedNode> allNodes() {
+        return allNodes;
+    }
+
     SimulatedNode node(NodeId id) {
-        return nodes.get(ids().indexOf(id));
+        return allNodes.stream().filter(node -> node.id().equals(id)).findAny().orElseThrow();
     }
 
     /** Whether {@code node} reaches less than a majority of the cluster. */
@@ -244,6 +269,13 @@ final class World {
         }
         kernel.signal(log.grew);
         return reply;
+    }
+
+    /** Commits a configuration. */
+    void setMembers(Set<NodeId> members) {
+        log.setMembers(members);
+        kernel.note("members", members.size());
+        kernel.signal(log.grew);
     }
 
     /** Who wrote {@code version} of a path. */

@@ -1,0 +1,147 @@
+package io.filereplication.simulation;
+
+import io.filereplication.FilePath;
+import io.filereplication.FileVersion;
+import io.filereplication.NodeId;
+import io.filereplication.Sha256;
+import io.filereplication.StorageException;
+import io.filereplication.fetch.FetchException;
+import io.filereplication.fetch.FetchItem;
+import io.filereplication.fetch.FetchOutcome;
+import io.filereplication.fetch.Fetcher;
+import io.filereplication.pull.PullNumber;
+import io.filereplication.pull.Puller;
+import io.filereplication.pull.PullerStats;
+import io.filereplication.simulation.MemberChanges.Hindrance;
+import io.filereplication.store.LocalFiles;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+
+/** The ways in which a change of members lost files in release 1.1.0: one deliberate bug each. */
+final class BrokenMembership {
+    private BrokenMembership() {}
+
+    /** New files have one copy, the second guard is off, and each change meets the same hindrance. */
+    private static class Unguarded extends MemberChanges.Settings {
+        private final Hindrance hindrance;
+
+        Unguarded(Hindrance hindrance) {
+            this.hindrance = hindrance;
+        }
+
+        @Override
+        Hindrance hindrance(Hindrance drawn) {
+            return hindrance;
+        }
+
+        @Override
+        public int copies(int drawn) {
+            return 1;
+        }
+
+        @Override
+        public boolean reportsCaughtUpIndex() {
+            return false;
+        }
+    }
+
+    /** A node infers from its counters that it lacks only lost files. During a scan, these counters can all be 0. */
+    static Variant infersFromCounters() {
+        return new Unguarded(Hindrance.OVERFLOW) {
+            @Override
+            public void statistics(Map<String, Long> statistics, Life life) {
+                Puller puller = Objects.requireNonNull(life.puller());
+                PullerStats stats = puller.stats();
+                if (puller.catchUpCompleted()
+                        && stats.get(PullNumber.CATCH_UP_DEFERRED) == 0
+                        && stats.get(PullNumber.MISSING) == stats.get(PullNumber.UNAVAILABLE)) {
+                    statistics.put(
+                            PullNumber.AVAILABLE_INDEX.documentedName(),
+                            life.manifest().appliedIndex());
+                }
+            }
+        };
+    }
+
+    /** A holder denies a file that it cannot open. */
+    static Variant deniesAfterErrors() {
+        return new Unguarded(Hindrance.READ_ERROR) {
+            @Override
+            public LocalFiles files(LocalFiles files, SimulatedNode node) {
+                return new ForwardingFiles(files) {
+                    @Override
+                    public Opening open(FilePath path, Sha256 sha256, long sizeBytes) {
+                        try {
+                            return super.open(path, sha256, sizeBytes);
+                        } catch (StorageException e) {
+                            return new Opening.NotHere();
+                        }
+                    }
+                };
+            }
+        };
+    }
+
+    /** A denial still counts after the members have changed, although the peer may have the file by then. */
+    static Variant trustsOldDenials() {
+        return new Unguarded(Hindrance.SLOW_TRANSFER) {
+            @Override
+            public Fetcher fetcher(Fetcher fetcher, SimulatedNode node) {
+                return new RepeatingDenials(fetcher, Objects.requireNonNull(node.life()));
+            }
+        };
+    }
+
+    /** Repeats a denial from the time of other members, instead of sending the request. */
+    private static final class RepeatingDenials extends ForwardingFetcher {
+        private record Denial(NodeId peer, FileVersion version) {}
+
+        private final Life life;
+        private final Map<Denial, Set<NodeId>> membersAtDenial = new HashMap<>();
+
+        RepeatingDenials(Fetcher fetcher, Life life) {
+            super(fetcher);
+            this.life = life;
+        }
+
+        @Override
+        public List<FetchOutcome> fetch(NodeId peer, List<FetchItem> items) throws InterruptedException {
+            Set<NodeId> members = life.withDisks();
+            List<Denial> denials = items.stream()
+                    .map(item -> new Denial(peer, item.entry().version()))
+                    .toList();
+            if (denials.stream().noneMatch(denial -> members.equals(membersAtDenial.getOrDefault(denial, members)))) {
+                FetchException old = new FetchException(FetchException.Kind.FILE_NOT_ON_PEER, "An old denial");
+                return items.stream()
+                        .<FetchOutcome>map(item -> new FetchOutcome.Failed(old, 0))
+                        .toList();
+            }
+            List<FetchOutcome> outcomes = super.fetch(peer, items);
+            for (int i = 0; i < items.size(); i++) {
+                if (outcomes.get(i) instanceof FetchOutcome.Failed failed
+                        && failed.reason().kind() == FetchException.Kind.FILE_NOT_ON_PEER) {
+                    membersAtDenial.put(denials.get(i), members);
+                }
+            }
+            return outcomes;
+        }
+    }
+
+    /** A replacement checks only once that the replaced member is silent. */
+    static Variant checksSilenceOnce() {
+        return new Unguarded(Hindrance.OVERFLOW) {
+            @Override
+            boolean onlyReplacesSilentVoters() {
+                return true;
+            }
+
+            @Override
+            boolean noticesReturns() {
+                return false;
+            }
+        };
+    }
+}
