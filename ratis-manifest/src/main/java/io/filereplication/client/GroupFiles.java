@@ -138,18 +138,7 @@ public final class GroupFiles {
             UnaryOperator<PeerResolver> resolver,
             FileEvents events,
             int copies,
-            String site) {
-        /** For a node that has enough direct memory. */
-        public Settings(
-                PullerConfig pull,
-                FetchConfig fetch,
-                UnaryOperator<PeerResolver> resolver,
-                FileEvents events,
-                int copies,
-                String site) {
-            this(pull, fetch, BufferLimits.FULL, resolver, events, copies, site);
-        }
-    }
+            String site) {}
 
     /** Creates the parts, and starts none. Each uses those above it, and the host closes them in the opposite order. */
     public GroupFiles(Host host, Settings settings, LocalFiles store, Log log, Peers peers, Wrappers wrappers) {

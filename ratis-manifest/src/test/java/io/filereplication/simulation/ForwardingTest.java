@@ -16,6 +16,7 @@ import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -56,6 +57,9 @@ final class ForwardingTest {
     private BiConsumer<SimulatedNode, FetchItem> beforeFetch = (node, item) -> {};
     /** The responses of node 2 to hold requests. */
     private final List<Response> responses = new ArrayList<>();
+
+    /** The number of the member that has little direct memory; 0 if there is none. */
+    private int smallMember;
 
     private int runningFetches;
     /** True if the attributes of a put come after its bytes. */
@@ -463,6 +467,58 @@ final class ForwardingTest {
         });
     }
 
+    /** Member 2 relays to member 3. If it is small, it prefetches only half of the uploads. */
+    @ParameterizedTest
+    @CsvSource({"0, 8", "2, 4"})
+    void aSmallMemberBetweenTwoFullOnesPrefetchesLessAndHardlyDelaysTheOthers(int small, int prefetches) {
+        smallMember = small;
+        run(3, () -> {
+            List<FilePath> paths = IntStream.range(0, BufferLimits.FULL.uploads())
+                    .mapToObj(i -> FilePath.of("file-" + i))
+                    .toList();
+            for (FilePath path : paths) {
+                IntPredicate client = atByte(CHUNK + CHUNK / 2, () -> pause(20 * SECOND));
+                kernel.spawn(node(1).process(), "put", () -> put(path, content(3 * CHUNK), client));
+            }
+            pause(20 * SECOND);
+            assertThat(partials(2)).hasSize(prefetches);
+            assertThat(partials(3)).hasSameSizeAs(paths);
+            long resumed = kernel.now();
+
+            paths.forEach(this::awaitEverywhere);
+
+            // Each hold may drop the chunk that its prefetch had in flight.
+            long bytes = paths.size() * 3L * CHUNK;
+            assertThat(List.of(received(2), received(3))).allMatch(each -> each < bytes * 5 / 4);
+            assertThat(kernel.now() - resumed).isLessThan(bytes * SECOND / RATE * 3 / 2);
+        });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, 1, 1000, 8", "0, 1, 2, 4", "2, 1, 1000, 4", "2, 2, 1000, 2"})
+    void onlyAFewPrefetchesOnAFastLinkGetTwoRequests(int small, int uploads, int megabytesPerSecond, long chunks) {
+        smallMember = small;
+        List<Long> windows = new ArrayList<>();
+        beforeFetch = (node, item) -> {
+            if (node.id().equals(node(2).id()) && item.entry().sizeBytes() == Arrival.UNKNOWN_SIZE) {
+                windows.add(item.end().getAsLong() - item.offset());
+            }
+        };
+        run(2, () -> {
+            world.ids().forEach(id -> world.network().links().limit(id, megabytesPerSecond * 1_000_000));
+            for (int i = 0; i < uploads; i++) {
+                FilePath path = FilePath.of("file-" + i);
+                // After the first pause, the member knows all uploads.
+                IntPredicate client = atByte(CHUNK + CHUNK / 2, () -> pause(SECOND))
+                        .and(atByte(12 * CHUNK + CHUNK / 2, () -> pause(10 * SECOND)));
+                kernel.spawn(node(1).process(), "put", () -> life(1).calls().stream(path, content(13 * CHUNK), client));
+            }
+            await(() -> world.log().head().entries().size() == uploads);
+
+            assertThat(Collections.max(windows)).isEqualTo(chunks * CHUNK);
+        });
+    }
+
     @Test
     void aMemberAcceptsALimitedNumberOfUploadsAndPromisesNone() {
         run(3, () -> {
@@ -582,6 +638,13 @@ final class ForwardingTest {
                 responses.add(new Response(all.get(0).state(), begun, kernel.now()));
             }
             return all;
+        }
+
+        @Override
+        public BufferLimits buffers(SimulatedNode node) {
+            return smallMember > 0 && node.id().equals(node(smallMember).id())
+                    ? BufferLimits.fitting(BufferLimits.MIN_MEMORY_BYTES)
+                    : BufferLimits.FULL;
         }
 
         @Override

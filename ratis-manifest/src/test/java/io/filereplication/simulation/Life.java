@@ -245,6 +245,7 @@ final class Life {
                 new GroupFiles.Settings(
                         config,
                         isSmall ? SHORT_TIMEOUTS : FetchConfig.defaults(),
+                        world.variant().buffers(node),
                         resolver -> world.variant().relays(node)
                                 ? resolver
                                 : (origin, path) -> resolver.candidates(origin, path),
@@ -338,7 +339,8 @@ final class Life {
                     watched,
                     watched.watching(variant.resolver(peers.resolver(), node)),
                     peers.membership(),
-                    peers.routes());
+                    peers.routes(),
+                    peers.buffers());
         }
 
         @Override

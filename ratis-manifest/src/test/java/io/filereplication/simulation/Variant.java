@@ -8,6 +8,7 @@ import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.StorageException;
+import io.filereplication.fetch.BufferLimits;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.pull.Puller;
@@ -102,6 +103,11 @@ interface Variant {
     /** True if queues, permits and timeouts are so small that each limit is met. Otherwise they are the defaults. */
     default boolean hasSmallLimits() {
         return !hasStalls();
+    }
+
+    /** The bounds that fit this node's direct memory. */
+    default BufferLimits buffers(SimulatedNode node) {
+        return BufferLimits.FULL;
     }
 
     /** False if this node takes no part in chains. */

@@ -33,12 +33,6 @@ public record PullerPeers(
         this(fetcher, resolver, membership, null, BufferLimits.FULL);
     }
 
-    /** For a node that has enough direct memory. */
-    @Internal
-    public PullerPeers(Fetcher fetcher, PeerResolver resolver, Membership membership, @Nullable Routes routes) {
-        this(fetcher, resolver, membership, routes, BufferLimits.FULL);
-    }
-
     @Internal
     public PullerPeers {
         Objects.requireNonNull(fetcher, "fetcher");
