@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.ManifestView;
 import io.filereplication.log.NodeLog;
+import io.filereplication.store.PublishedFile;
 import io.filereplication.store.PullStore;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
@@ -34,6 +35,16 @@ record PullParts(
     boolean isRegistered(FileEntry entry) {
         FileEntry registered = manifest.get(entry.path());
         return registered != null && registered.version().equals(entry.version());
+    }
+
+    /**
+     * Returns true if the journal lists this registered version although the filter excludes it. Such a copy may be the
+     * last one, so it is verified like a wanted file, but it is never fetched again.
+     */
+    boolean hasExcludedCopy(FileEntry entry) {
+        PublishedFile copy = files.published(entry.path());
+        FileEntry registered = copy != null && copy.entry().hasContentOf(entry) ? manifest.get(entry.path()) : null;
+        return registered != null && registered.version().equals(entry.version()) && !selection.wants(registered);
     }
 
     /**

@@ -483,12 +483,12 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * the file or suspects corruption. If the queue is full, a later scan finds a suspect file; a caller that only
      * needs the file must retry. Never blocks.
      *
-     * @return false if this node does not want the file
+     * @return false if this node neither wants the file nor has a published copy
      */
     @Override
     @Internal
     public boolean verifySoon(FileEntry entry) {
-        if (!wants(entry)) {
+        if (!wants(entry) && !parts.hasExcludedCopy(entry)) {
             return false;
         }
         owner.post(() -> pulls.offer(entry, Occasion.DOUBT));

@@ -202,6 +202,9 @@ final class Pulls {
         if (isNeeded(entry, wanted)) {
             return add(entry, occasion);
         }
+        if ((occasion == Occasion.DOUBT || occasion == Occasion.SCAN) && parts.hasExcludedCopy(entry)) {
+            return add(entry, Occasion.DOUBT);
+        }
         if (occasion == Occasion.DOUBT) {
             recheck(entry.path(), null); // a reader may be waiting, and a newer version satisfies it too
         }
@@ -561,6 +564,9 @@ final class Pulls {
             }
             case NO_ROOM -> retryForSpace(pull, reason);
         }
+        if (running.purpose() == Purpose.VERIFY && pull.state != Stage.ENDED && parts.hasExcludedCopy(pull.entry)) {
+            onRegistered(pull.entry); // ends the pull before it fetches, and removes the copy if it is damaged
+        }
         if (pull.state instanceof AwaitsRetry && running.retriesOfAll() != retriesOfAll) {
             endPause(pull, "the peers or the disk space may have changed during its attempt");
         }
@@ -916,7 +922,8 @@ final class Pulls {
         boolean wasLost = lost.removeIfRewritten(path, registered);
 
         for (Pull pull : pullsOf(path)) {
-            if (pull.hasVersion() && !isNeeded(pull.entry, wanted)) {
+            boolean checksCopy = pull.verifies() && parts.hasExcludedCopy(pull.entry);
+            if (pull.hasVersion() && !isNeeded(pull.entry, wanted) && !checksCopy) {
                 Pull.State last = pull.state;
                 supersede(pull, "replaced, deleted or excluded");
                 if (pull.missing != null && wanted != null && !files.isPublished(wanted)) {

@@ -7,6 +7,7 @@ import io.filereplication.StorageException;
 import io.filereplication.pull.PendingChanges.State;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.store.PullStore;
+import io.filereplication.store.PullStore.Presence;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -66,10 +67,11 @@ final class ScanPass {
 
     /**
      * The result of checking one page of the manifest. {@code here} lists only the files whose presence was confirmed
-     * on the disk.
+     * on the disk. {@code missing} includes the excluded copies that must be hashed.
      */
     record Entries(int scanned, List<FileEntry> missing, List<FileEntry> here, boolean isLast) implements Found {}
 
+    private final PullParts parts;
     private final ManifestView manifest;
     private final PullStore files;
     private final Selection selection;
@@ -87,6 +89,7 @@ final class ScanPass {
 
     /** Only a scan that {@code checksDisk} stats the published files; the others trust the journal. */
     ScanPass(PullParts parts, boolean checksDisk) {
+        this.parts = parts;
         this.manifest = parts.manifest();
         this.files = parts.files();
         this.selection = parts.selection();
@@ -247,8 +250,11 @@ final class ScanPass {
                         break;
                     }
                     scanned++;
-                    if (selection.wants(entry) && (checksDisk || !files.isPublished(entry))) {
-                        (isHere(entry) ? here : missing).add(entry);
+                    boolean isChecked = checksDisk || !files.isPublished(entry);
+                    if (isChecked && selection.wants(entry)) {
+                        (lookUp(entry) == Presence.HERE ? here : missing).add(entry);
+                    } else if (isChecked && parts.hasExcludedCopy(entry) && lookUp(entry) == Presence.UNKNOWN) {
+                        missing.add(entry);
                     }
                 }
                 last = entry.path();
@@ -256,13 +262,16 @@ final class ScanPass {
             return scanned;
         }
 
-        /** A file that cannot be checked counts as missing, and its pull checks again. */
-        private boolean isHere(FileEntry entry) {
+        /**
+         * A published file that is gone stops counting as published. A wanted file that cannot be checked counts as
+         * missing, and its pull checks again.
+         */
+        private Presence lookUp(FileEntry entry) {
             try {
-                return files.published(entry.path()) != null && files.lookUp(entry) == PullStore.Presence.HERE;
+                return files.published(entry.path()) == null ? Presence.ABSENT : files.lookUp(entry);
             } catch (StorageException e) {
                 LOG.debug("{}: cannot check if the file is here", entry.version(), e);
-                return false;
+                return Presence.ABSENT;
             }
         }
     }

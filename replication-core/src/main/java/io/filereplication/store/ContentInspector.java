@@ -66,21 +66,22 @@ final class ContentInspector {
             return Presence.ABSENT;
         }
         Seen seen = stat(path, known);
-        if (known != null && !known.isDoubted()) {
-            if (known.isStill(seen)) {
-                boolean isHere = known.has(entry);
-                if (isHere) {
-                    known.share(entry);
-                }
-                return isHere ? Presence.HERE : Presence.ABSENT;
+        if (known != null && !known.isDoubted() && known.isStill(seen)) {
+            boolean isHere = known.has(entry);
+            if (isHere) {
+                known.share(entry);
             }
-            journal.doubt(known);
+            return isHere ? Presence.HERE : Presence.ABSENT;
         }
         boolean mayMatch = seen != null
                 && seen.isFile()
                 && seen.stamp().sizeBytes() == entry.sizeBytes()
                 && !foreign.isOther(path, entry.sha256(), seen.stamp())
                 && !isKeptToo(entry, seen.stamp());
+        // An excluded copy counts until its hash decides. Otherwise its holder could leave the group with it meanwhile.
+        if (known != null && !known.isDoubted() && (!mayMatch || wanted.wants(entry))) {
+            journal.doubt(known);
+        }
         return mayMatch ? Presence.UNKNOWN : Presence.ABSENT;
     }
 
