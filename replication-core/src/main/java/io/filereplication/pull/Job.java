@@ -91,6 +91,8 @@ record Job(Purpose purpose, List<Item> items) {
         OTHER_CONTENT,
         /** The file at the path could not be hashed. */
         UNREADABLE,
+        /** The path of a published file cannot be looked at, for example because its directory gives errors. */
+        BLOCKED,
         /**
          * The file was not fetched, because its preferred peer differs from that of the job. It is queued again, so
          * that it does not wait for the job's peer, which may be slow.

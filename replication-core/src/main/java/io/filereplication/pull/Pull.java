@@ -78,7 +78,7 @@ final class Pull {
      * @param attempts those that count against {@link PullerConfig#attempts()}
      * @param uncounted the tries since the last attempt that do not count. They only make the pauses longer
      * @param lacksSpace true if the last try found too little disk space
-     * @param isBlocked true if the rename of the kept file to its path has used up the attempts
+     * @param isBlocked true if failures to reach or to change the path have used up the attempts
      */
     record Failures(int attempts, int uncounted, @Nullable String reason, boolean lacksSpace, boolean isBlocked) {
         static final Failures NONE = new Failures(0, 0, null, false, false);
@@ -93,6 +93,10 @@ final class Pull {
 
         Failures blockedAfter(int maxAttempts) {
             return new Failures(attempts, uncounted, reason, lacksSpace, !lacksSpace && attempts >= maxAttempts);
+        }
+
+        Failures unblocked() {
+            return new Failures(attempts, uncounted, reason, lacksSpace, false);
         }
 
         Failures withShortPauses(int maxAttempts) {

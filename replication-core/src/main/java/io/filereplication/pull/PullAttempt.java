@@ -15,6 +15,7 @@ import io.filereplication.fetch.Route;
 import io.filereplication.fetch.SignOfLife;
 import io.filereplication.fetch.Stripes;
 import io.filereplication.pull.Job.Verdict;
+import io.filereplication.store.PublishedFile;
 import io.filereplication.store.PullStore;
 import io.filereplication.time.Backoff;
 import java.time.Duration;
@@ -120,7 +121,22 @@ final class PullAttempt {
                 item.mayExist().set(true);
             }
         } catch (StorageException e) {
+            pathFailed(e);
+        }
+    }
+
+    /** Fetching helps only a hold or another version, whose file can wait in {@code kept/} for its path. */
+    private void pathFailed(StorageException e) {
+        hasUnreadableCopy = true;
+        item.mayExist().set(true);
+        PublishedFile known = parts.files().published(entry.path());
+        if (known == null) {
             diskFailed(e);
+            return;
+        }
+        parts.counters().storageFailure(LOG, "{}: cannot look at its path; will retry", entry.version(), e);
+        if (item.occasion() != Occasion.HOLD && known.entry().hasContentOf(entry)) {
+            end(Verdict.BLOCKED, String.valueOf(e.getMessage()));
         }
     }
 

@@ -523,6 +523,9 @@ final class Pulls {
             return;
         }
         pull.findings = result.findings();
+        if (pull.failures.isBlocked() && !files.isKept(pull.entry)) {
+            pull.failures = pull.failures.unblocked(); // unless this attempt has found the path unreachable again
+        }
         switch (result.verdict()) {
             case KEPT -> onKept(pull);
             case HERE -> {
@@ -541,6 +544,10 @@ final class Pulls {
             case UNREADABLE -> {
                 retry(pull, reason);
                 pull.findings = pull.findings.skippingPath(true);
+            }
+            case BLOCKED -> {
+                markBlocked(pull);
+                retry(pull, reason);
             }
             case OTHER_PEER -> {
                 long since = result.item().queuedAtNanos();
@@ -1051,8 +1058,8 @@ final class Pulls {
     }
 
     /**
-     * Marks the pull as blocked once all attempts to rename its file have failed. The node is then not ready until the
-     * pull ends.
+     * Marks the pull as blocked once all attempts have failed at its path. The node is then not ready until the pull
+     * ends.
      */
     private void markBlocked(Pull pull) {
         pull.failures = pull.failures.blockedAfter(config.attempts());
