@@ -661,7 +661,7 @@ final class Pulls {
     private List<FileEntry> takeKept() {
         Map<FilePath, FileEntry> taken = new LinkedHashMap<>();
         for (Pull pull : awaitingSwitch.stream()
-                .limit(changes.isComparing() ? 0 : MAX_FILES_PER_SWITCH)
+                .limit(changes.isComparing() || parts.waitsForManifest() ? 0 : MAX_FILES_PER_SWITCH)
                 .toList()) {
             if (changes.awaits(pull.entry)) {
                 onKept(pull); // the file has become part of a pending change meanwhile
