@@ -73,6 +73,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     private final AtomicReference<Life> life = new AtomicReference<>(Life.NEW);
 
     private final Closer owned = new Closer("puller");
+    /** True if this puller has no group, whose status would report a pause. */
+    private volatile boolean logsPauses;
 
     // Tests inspect the fields that are not private.
     final PullParts parts;
@@ -196,6 +198,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
             Store store = resources.add(Store.open(resources.add(LocalDisk.open(root)), storeHost, Store.MAX_PUTS));
             Puller puller = new Puller(config, manifest, store, peers, host);
             puller.owned.add(resources);
+            puller.logsPauses = true;
             pullerReference.set(puller);
             return puller;
         } catch (Throwable e) {
@@ -450,7 +453,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * scan. The pause does not count as an attempt. Never blocks.
      */
     public void pause() {
-        if (owner.call(() -> pulls.setPaused(true))) {
+        if (owner.call(() -> pulls.setPaused(true)) && logsPauses) {
             log.info(LOG, "pulling is paused until resumePulling() or a restart");
         }
     }
@@ -473,7 +476,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     /** Ends {@link #pause()} and {@link #drain}. Never blocks. */
     public void resume() {
-        if (owner.call(() -> pulls.setPaused(false))) {
+        if (owner.call(() -> pulls.setPaused(false)) && logsPauses) {
             log.info(LOG, "pulling has resumed");
         }
     }
