@@ -216,10 +216,23 @@ final class Receiver {
             // dirty again.
             scheduler.forEach(all, Store.SYNC_THREADS, Keeping::sync);
             all.stream().filter(file -> file.failure.isEmpty()).forEach(Keeping::keep);
+            syncNames(all.stream().filter(file -> file.failure.isEmpty()).toList());
             return all.stream().map(file -> file.failure).toList();
         } finally {
             all.forEach(file -> kept.release(file.added));
             files.forEach(file -> file.file().close());
+        }
+    }
+
+    /** A file may wait long for its switch, and a change of members counts it as a copy meanwhile. */
+    private void syncNames(List<Keeping> files) {
+        try {
+            kept.sync();
+        } catch (StorageException e) {
+            for (Keeping keeping : files) {
+                kept.doubt(Names.of(keeping.file.entry()));
+                keeping.failure = Optional.of(e);
+            }
         }
     }
 

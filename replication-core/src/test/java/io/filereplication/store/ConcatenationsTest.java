@@ -189,7 +189,11 @@ final class ConcatenationsTest {
             if (file.digests() == null) {
                 return null;
             }
-            assertThat(store.keep(List.of(new Whole(file, file.digests())))).allMatch(Optional::isEmpty);
+            Optional<StorageException> failure =
+                    store.keep(List.of(new Whole(file, file.digests()))).get(0);
+            if (failure.isPresent()) {
+                throw failure.get();
+            }
         }
         return served(store, object);
     }

@@ -45,6 +45,24 @@ final class ReceivedFileTest {
         assertThat(store.keep(List.of(receive(store, file, bytes)))).containsExactly(Optional.empty());
     }
 
+    /** A change of members counts such a file as a copy while it waits for the other files of its change. */
+    @Test
+    void aKeptFileSurvivesAPowerLossBeforeItsSwitch() throws Exception {
+        keep(fixture.start(disk), entry, content);
+
+        assertThat(disk.losePower().ownNames("kept")).containsExactly(MemoryDisk.nameOf(entry.path(), entry.sha256()));
+    }
+
+    @Test
+    void aFileWhoseNameIsNotDurableMustBeKeptAgain() throws Exception {
+        Store store = fixture.start(disk);
+        fixture.manifest.register(entry);
+        disk.failWhen(StorageException.Kind.FAILED, step -> step.startsWith("sync") && step.endsWith("/kept"));
+
+        assertThat(store.keep(List.of(receive(store, entry, content))).get(0)).isPresent();
+        assertThat(store.isPublishable(entry)).isFalse();
+    }
+
     /**
      * A put finds a received file with the same content in {@code kept/}, just as another thread publishes that file.
      */
