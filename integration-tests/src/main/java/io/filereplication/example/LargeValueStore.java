@@ -26,6 +26,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Thread-safe. Each method works on any member.
  */
 final class LargeValueStore {
+    /** A sweep knows only the keys of its own group, so no other group may put files into this directory. */
     private static final String DIRECTORY = "values/";
 
     private final FileReplication files;
