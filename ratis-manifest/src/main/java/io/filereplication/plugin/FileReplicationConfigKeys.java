@@ -171,7 +171,8 @@ public interface FileReplicationConfigKeys {
         /**
          * The maximum number of workers that fetch large files (over 1 MiB). Small files have the same limit.
          *
-         * <p>Both share a pool with one extra worker, so that neither can block the other.
+         * <p>Both share a pool with one extra worker, so that neither can block the other. With less than 274 MiB of
+         * direct memory, the default is lower.
          */
         String WORKERS_KEY = PREFIX + ".workers";
 
@@ -410,7 +411,8 @@ public interface FileReplicationConfigKeys {
          * The maximum number of responses that this node sends at once, to all peers of all groups.
          *
          * <p>One peer gets at most two thirds of them. The node has one thread for each response, the same number for
-         * rejections (at least 20), and 30 additional threads.
+         * rejections (at least 20), and 30 additional threads. With less than 274 MiB of direct memory, the default is
+         * lower.
          */
         String TRANSFERS_KEY = PREFIX + ".transfers";
 
