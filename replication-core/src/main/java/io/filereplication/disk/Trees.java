@@ -13,7 +13,9 @@ import java.util.Set;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** Fills, walks and deletes directory trees. These follow no link, and keeps no list in memory. Each method blocks. */
+/**
+ * Fills, walks and deletes directory trees. A walk follows no link, and keeps no list in memory. Each method blocks.
+ */
 public final class Trees {
     private Trees() {}
 
