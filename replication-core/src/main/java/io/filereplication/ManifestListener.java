@@ -31,6 +31,10 @@ public interface ManifestListener {
     /** A change gave a file other attributes, and left its content as it was. */
     default void attributesChanged(FileEntry entry) {}
 
+    /** A change put these files again, and left their entries as they were. It may have brought back lost bytes. */
+    @Internal
+    default void putAgain(List<FileEntry> entries) {}
+
     /**
      * An installed snapshot replaced the manifest. {@link #changed} is not called for the differences. The view already
      * shows the new manifest.

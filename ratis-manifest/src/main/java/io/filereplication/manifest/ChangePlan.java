@@ -38,6 +38,9 @@ final class ChangePlan {
     /** The planned edits by path. Empty for a change of one operation. */
     private final NavigableMap<FilePath, Edit> planned;
 
+    /** The entries that a put of the change leaves as they are. */
+    final List<FileEntry> unchanged = new ArrayList<>();
+
     private final Collection<FilePath> named;
     private boolean conflict;
     private boolean newContent;
@@ -111,6 +114,7 @@ final class ChangePlan {
         // The current entry if the content stays the same, so that only the attributes can change.
         FileEntry same = before != null && before.hasContent(put.sha256(), put.sizeBytes()) ? before : null;
         if (same != null && same.attributes().equals(put.attributes())) {
+            unchanged.add(same);
             return;
         }
         newContent |= same == null;

@@ -404,6 +404,9 @@ public final class Manifest implements ManifestView {
         if (!puts.isEmpty() || !deletes.isEmpty()) {
             tell(listener -> listener.changed(change.at(), puts, deletes, overwritten));
         }
+        if (!change.unchanged().isEmpty()) {
+            tell(listener -> listener.putAgain(change.unchanged()));
+        }
     }
 
     private void tell(Consumer<ManifestListener> event) {

@@ -148,8 +148,8 @@ final class ManifestState {
         return Math.max(applied, begun);
     }
 
-    /** A change that took effect, and the position of its first operation. */
-    record Applied(Lsn at, List<Edit> edits) {}
+    /** A change that took effect, the position of its first operation, and the entries that it has only put again. */
+    record Applied(Lsn at, List<Edit> edits, List<FileEntry> unchanged) {}
 
     /**
      * Receives the effects of the log entry at {@code index}.
@@ -201,7 +201,7 @@ final class ManifestState {
                 for (Edit edit : planned) {
                     write(index, edit);
                 }
-                effects.changes().add(new Applied(new Lsn(index, ordinal), planned));
+                effects.changes().add(new Applied(new Lsn(index, ordinal), planned, plan.unchanged));
                 effects.redundant().set(outcomes.size(), planned.isEmpty());
                 if (!change.getApplication().isEmpty()) {
                     effects.application().add(change.getApplication());

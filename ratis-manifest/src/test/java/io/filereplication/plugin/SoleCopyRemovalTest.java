@@ -83,6 +83,27 @@ final class SoleCopyRemovalTest {
         assertThat(staying.files().get(FILE)).isNotNull();
     }
 
+    /** The put changes no entry, and the other voter misses its offer. A second lost file silences the second guard. */
+    @Test
+    void aLostFileThatIsPutAgainDoesNotLeaveWithItsHolder() throws Exception {
+        FilePath other = FilePath.of("other");
+        holder.files().put(other, cluster.source("other"), Attributes.NONE);
+        assertThat(holder.files().awaitLocal(other, BOUND)).succeedsWithin(BOUND);
+        Files.delete(leaving.files().resolve(other.value()));
+        Files.delete(copy);
+        staying.group().resumePulling();
+        long index = holder.group().members().here().appliedIndex();
+        await().atMost(BOUND).until(() -> staying.group().members().here().hasEveryFileUpTo(index));
+        staying.group().pausePulling();
+
+        holder.files().put(FILE, cluster.source("x".repeat(SIZE)), Attributes.NONE);
+
+        assertThatThrownBy(() -> staying.group().changeMembers().remove(leaving.id(), Duration.ofSeconds(3)))
+                .isInstanceOf(MemberChangeException.class);
+        removeHolder(BOUND);
+        assertThat(staying.files().awaitLocal(FILE, BOUND)).succeedsWithin(BOUND);
+    }
+
     @Test
     @EnabledOnOs(OS.LINUX)
     void aCopyThatStaysUnreadableIsNamedAndBlocksUntilItsFileIsDeleted() throws Exception {

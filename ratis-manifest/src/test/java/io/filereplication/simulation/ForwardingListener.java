@@ -29,6 +29,11 @@ class ForwardingListener implements ManifestListener {
     }
 
     @Override
+    public void putAgain(List<FileEntry> entries) {
+        listener.putAgain(entries);
+    }
+
+    @Override
     public void replaced() {
         listener.replaced();
     }

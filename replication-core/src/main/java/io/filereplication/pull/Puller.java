@@ -279,6 +279,12 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     @Override
+    @Internal
+    public void putAgain(List<FileEntry> entries) {
+        readiness.postChange(() -> entries.forEach(pulls::onPutAgain));
+    }
+
+    @Override
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
         changed(at, puts, deletes, List.of());
     }

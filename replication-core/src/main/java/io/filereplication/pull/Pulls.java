@@ -594,6 +594,20 @@ final class Pulls {
         }
     }
 
+    /** A member has the bytes of {@code entry} now, so the denials until now prove nothing. */
+    void onPutAgain(FileEntry entry) {
+        Pull pull = find(entry);
+        boolean wasLost = lost.contains(entry);
+        lost.remove(entry);
+        if (pull != null && pull.state instanceof Running running) {
+            running.item().mayExist().set(true);
+        } else if (wasLost && pull == null) {
+            offer(entry, Occasion.REGISTERED); // it was deferred as a lost file
+        } else if (wasLost && pull != null && pull.state instanceof AwaitsRetry) {
+            endPause(pull, "it was put again");
+        }
+    }
+
     /** Ends all verdicts, and lets a scan find the deferred files for new ones. */
     void endVerdicts() {
         if (!lost.isEmpty()) {

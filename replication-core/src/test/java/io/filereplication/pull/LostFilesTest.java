@@ -233,6 +233,31 @@ final class LostFilesTest {
     }
 
     @Test
+    void aPutThatChangesNoEntryEndsTheVerdictAndThePauseEvenOfADeferredFile() {
+        node = new OneNode(settings -> settings.waitingSize(1)).started();
+        List<FileEntry> entries = registerMany(2);
+        node.advance(LONG);
+        node.fetcher.has(B, BYTES);
+
+        node.puller.putAgain(entries);
+
+        entries.forEach(this::assertWaitsFor);
+        node.run();
+        entries.forEach(node::assertHere);
+    }
+
+    @Test
+    void aDenialBeforeAPutOfTheSameContentMakesNoVerdict() {
+        node.started();
+        node.fetcher.once(B, item -> {
+            node.puller.putAgain(List.of(item.entry()));
+            return replies(FetchException.Kind.FILE_NOT_ON_PEER).to(item);
+        });
+
+        assertWaitsFor(register());
+    }
+
+    @Test
     void moreLostFilesThanThePullerTracksBlockNothing() {
         node = new OneNode(settings -> settings.queueSize(2).waitingSize(2)).started();
         List<FileEntry> entries = registerMany(20);
