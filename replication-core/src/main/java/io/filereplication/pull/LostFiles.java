@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * <p>A file is <em>lost</em> when every other member has denied it within one attempt, and this node has no copy that
  * may be intact. The verdict outlasts the file's pull, because more files may be lost than the puller tracks. It ends
  * with the first reply that is no denial, with a put or a delete of the path, and when the members change. Silence does
- * not end it.
+ * not end it, but an election does, because each new leader writes the members into the log.
  *
  * <p>The manifest's entries bound the memory. Only the {@link Owner} uses this class, except for {@link #isEmpty}.
  */
