@@ -132,12 +132,20 @@ final class KeptFiles {
         return file.hasFile() && ContentIndex.covers(file.sizeBytes()) && !file.isForeign();
     }
 
-    /** Loads the files that earlier processes kept. They may have been promised in any round. */
-    void load() throws StorageException {
+    /**
+     * Loads the files that earlier processes kept. They may have been promised in any round.
+     *
+     * @param onSkipped gets the failure of each file that cannot be looked at, which stays for the next start
+     */
+    void load(Consumer<StorageException> onSkipped) throws StorageException {
         for (String name : disk.list(Names.KEPT)) {
-            Seen seen = disk.stat(Names.inKept(name));
-            if (seen != null && seen.isFile() && Names.isOwn(Names.KEPT, name)) {
-                update(name, file -> file.foundAtStart(seen.stamp()));
+            try {
+                Seen seen = disk.stat(Names.inKept(name));
+                if (seen != null && seen.isFile() && Names.isOwn(Names.KEPT, name)) {
+                    update(name, file -> file.foundAtStart(seen.stamp()));
+                }
+            } catch (StorageException e) {
+                onSkipped.accept(e);
             }
         }
     }

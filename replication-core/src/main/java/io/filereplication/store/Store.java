@@ -194,7 +194,7 @@ public final class Store implements LocalFiles {
                 disk.delete(Names.inPartial(name));
             }
         }
-        kept.load();
+        kept.load(failure -> log.failure(LOG, "ignores a kept file until the next start", failure));
         Switch.finish(disk, journal, kept, log);
         parts.trash().load();
         losses.load();

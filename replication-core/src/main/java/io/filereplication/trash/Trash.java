@@ -175,7 +175,7 @@ public final class Trash {
     }
 
     private void retryUnreadable() {
-        for (long number : unreadable.keySet()) {
+        for (long number : List.copyOf(unreadable.keySet())) {
             changing.lock();
             try {
                 update(number, TrashBatch.read(disk, number));

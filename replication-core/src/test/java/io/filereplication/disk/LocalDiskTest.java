@@ -414,6 +414,10 @@ final class LocalDiskTest extends DiskContract {
             Files.move(root().resolve("a"), temporary.resolve("a"));
             Files.createSymbolicLink(root().resolve("a"), temporary.resolve("a"));
             assertThat(store.open(entry.path(), entry.sha256(), entry.sizeBytes()))
+                    .isInstanceOf(LocalFiles.Opening.NotReady.class);
+
+            assertThat(store.verify(entry, 0)).isEqualTo(PullStore.Presence.ABSENT);
+            assertThat(store.open(entry.path(), entry.sha256(), entry.sizeBytes()))
                     .isInstanceOf(LocalFiles.Opening.NotHere.class);
         }
     }

@@ -65,6 +65,18 @@ final class UnreachableDirectoryTest {
     }
 
     @Test
+    void aKeptFileThatCannotBeLookedAtDoesNotStopTheStart() throws Exception {
+        store.keep(List.of(StoreFixture.receive(store, SECOND, NEW)));
+        disk = disk.kill();
+        disk.failWhen(StorageException.Kind.FAILED, ("stat " + Names.inKept(Names.of(SECOND)))::equals);
+
+        store = fixture.start(disk);
+
+        assertThat(store.isKept(SECOND)).isFalse();
+        assertThat(served(store, FIRST)).isEqualTo(OLD);
+    }
+
+    @Test
     void aLaterCompactionSyncsTheDirectoryThatWasSkipped() throws Exception {
         fixture.manifest.delete(PATH, 2);
         disk.place(FilePath.of("sick/2026/other"), OLD);
