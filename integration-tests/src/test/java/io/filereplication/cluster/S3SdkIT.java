@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FilePath;
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.s3.EndpointBuffers;
 import io.filereplication.s3.S3Endpoint;
 import java.io.InputStream;
 import java.net.InetAddress;
@@ -22,6 +23,7 @@ import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -56,6 +58,7 @@ class S3SdkIT {
     private static final int PART_BYTES = 5 << 20;
 
     private final List<AutoCloseable> parts = new ArrayList<>();
+    private final List<S3Endpoint> endpoints = new ArrayList<>();
     private final List<URI> uris = new ArrayList<>();
     private final List<S3Client> sync = new ArrayList<>();
     private final List<S3AsyncClient> async = new ArrayList<>();
@@ -75,6 +78,7 @@ class S3SdkIT {
                             node.files(), new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), keys)
                     .setReplyListener(node.group().metrics()::countS3Request)
                     .start());
+            endpoints.add(endpoint);
             URI uri = URI.create("http://127.0.0.1:" + endpoint.address().getPort());
             uris.add(uri);
             sync.add(closing(at(S3Client.builder(), uri).build()));
@@ -93,6 +97,11 @@ class S3SdkIT {
     private <T extends AutoCloseable> T closing(T part) {
         parts.add(0, part);
         return part;
+    }
+
+    @AfterEach
+    void checkBuffers() {
+        endpoints.forEach(EndpointBuffers::assertReturned);
     }
 
     @AfterAll

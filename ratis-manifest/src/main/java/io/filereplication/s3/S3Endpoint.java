@@ -163,6 +163,14 @@ public final class S3Endpoint implements AutoCloseable {
         return shared.operations().sweep();
     }
 
+    /** Returns true if no request holds memory that the connections share. */
+    boolean hasAllBuffersBack() {
+        return shared.streams().isFree()
+                && shared.puts().isFree()
+                && shared.requestDocuments().isFree()
+                && shared.replyDocuments().isFree();
+    }
+
     /**
      * Stops listening, so that a load balancer takes another node. Then replies to new requests on open connections
      * with 503, waits at most 10 s for the running ones, and closes all connections. A write that has no reply yet may

@@ -1,8 +1,6 @@
 package io.filereplication.s3;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.InstanceOfAssertFactories.type;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileChange;
@@ -198,19 +196,10 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
 
     /** Memory that a request does not return is missing for all later ones, until the node restarts. */
     static void assertBuffersReturned(S3Endpoint endpoint) {
-        EndpointParts parts = assertThat(endpoint)
-                .extracting("shared", type(EndpointParts.class))
-                .actual();
-        Awaitility.await()
+        Awaitility.await("the buffers are returned")
                 .pollDelay(Duration.ZERO)
                 .pollInterval(Duration.ofMillis(5))
                 .atMost(Duration.ofSeconds(30))
-                .untilAsserted(() -> assertThat(Map.of(
-                                "streams", parts.streams().isFree(),
-                                "puts", parts.puts().isFree(),
-                                "request documents", parts.requestDocuments().isFree(),
-                                "reply documents", parts.replyDocuments().isFree()))
-                        .as("the buffers are returned")
-                        .doesNotContainValue(false));
+                .until(endpoint::hasAllBuffersBack);
     }
 }
