@@ -94,7 +94,7 @@ class ContentIT {
     }
 
     @Test
-    void eachNodeJoinsPartsThatArriveOutOfOrderOrTwice() throws Exception {
+    void eachNodeConcatenatesPartsThatArriveOutOfOrderOrTwice() throws Exception {
         try (TestCluster three = new TestCluster(directory, 3).holdingMajority()) {
             cluster = three;
             cluster.start();

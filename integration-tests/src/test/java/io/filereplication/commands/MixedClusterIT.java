@@ -183,7 +183,7 @@ class MixedClusterIT {
 
     /**
      * One upload lasts from the first upgrade until the last node is back. Each restart also interrupts an upload of
-     * its own, whose parts this build has begun to join, and the restarted node completes it.
+     * its own, whose parts this build has begun to concatenate, and the restarted node completes it.
      */
     @Test
     void multipartUploadsContinueWhileAGroupIsUpgradedAndGoesBack() throws Exception {

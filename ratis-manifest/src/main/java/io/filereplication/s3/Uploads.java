@@ -111,7 +111,7 @@ record Uploads(
         Map<String, String> attributes =
                 new HashMap<>(Map.of(ETag.ATTRIBUTE, body.etag().stored()));
         body.checksums().forEach((checksum, value) -> attributes.put(checksum.header(), value));
-        // With this checksum, a member can verify the part without a second SHA-256 while it joins the parts.
+        // With this checksum, a member can verify the part without a second SHA-256 while it concatenates the parts.
         attributes.put(Checksum.CRC32C.header(), Base64.getEncoder().encodeToString(body.checksum(Checksum.CRC32C)));
         return commitPart(request, body, Attributes.of(attributes))
                 .thenApply(part -> Reply.empty(200).with(body));
@@ -169,7 +169,7 @@ record Uploads(
         }
     }
 
-    /** A client that has timed out repeats its request, which waits here, so that it does not join the parts again. */
+    /** A client that has timed out repeats its request, which waits here instead of concatenating the parts again. */
     CompletableFuture<Reply> complete(Request request, Body body, OperationDispatcher.Caller caller)
             throws S3Exception {
         Upload upload = Upload.of(request);

@@ -73,7 +73,7 @@ final class Book {
     }
 
     /** The bytes of {@code first}, followed by those of {@code second}. */
-    byte[] join(byte[] first, byte[] second) {
+    byte[] concatenate(byte[] first, byte[] second) {
         byte[] bytes = ByteBuffer.allocate(first.length + second.length)
                 .put(first)
                 .put(second)

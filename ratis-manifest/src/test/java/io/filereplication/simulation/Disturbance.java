@@ -404,7 +404,8 @@ final class Disturbance {
         } else if (kind == 4) {
             calls.change(Map.of(any(targets), contentOf(source)), Map.of(target, source), Set.of());
         } else if (kind == 5 && source.sizeBytes() + other.sizeBytes() < 4 * PrefixDigests.CHUNK_BYTES) {
-            calls.concatenate(target, List.of(source, other), world.book().join(contentOf(source), contentOf(other)));
+            calls.concatenate(
+                    target, List.of(source, other), world.book().concatenate(contentOf(source), contentOf(other)));
         } else {
             calls.put(target, contentOf(source));
         }
@@ -441,7 +442,7 @@ final class Disturbance {
         if (!parts.isEmpty() && faults.below(8) > 0) {
             byte[] content = parts.stream()
                     .map(this::contentOf)
-                    .reduce(world.book()::join)
+                    .reduce(world.book()::concatenate)
                     .orElseThrow();
             calls.concatenate(any(PATHS), parts, content);
         }

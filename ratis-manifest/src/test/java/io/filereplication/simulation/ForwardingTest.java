@@ -380,7 +380,7 @@ final class ForwardingTest {
             life(1).calls().put(PATH, first);
             awaitEverywhere(PATH);
 
-            put(PATH, world.book().join(first, content(SIZE)), sent -> true);
+            put(PATH, world.book().concatenate(first, content(SIZE)), sent -> true);
 
             assertThat(life(2).offeredUploads()).isOne();
             assertThat(received(2)).isLessThan(SIZE + 8L * CHUNK);

@@ -53,7 +53,7 @@ final class SimulationTest {
 
     @Test
     @Tag("long")
-    void uploadsInPartsLoseNoFileAndLeaveNoJoin() {
+    void uploadsInPartsLoseNoFileAndLeaveNoConcatenation() {
         SeedRange.Result result = new SeedRange(FIRST, SEEDS_WITH_UPLOADS, () -> Variant.UPLOADS).run(KERNELS);
 
         assertThat(result.reports()).as(result.summary()).isEmpty();

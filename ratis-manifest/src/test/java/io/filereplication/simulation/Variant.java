@@ -45,7 +45,7 @@ interface Variant {
         }
     };
 
-    /** The real code, with many uploads whose parts the members join while they arrive. */
+    /** The real code, with many uploads whose parts the members concatenate while they arrive. */
     Variant UPLOADS = new Variant() {
         @Override
         public int action(int drawn) {

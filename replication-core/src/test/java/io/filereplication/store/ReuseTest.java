@@ -97,11 +97,11 @@ final class ReuseTest {
         return receive(entry, 0);
     }
 
-    /** {@code joinedBytes} is the expected length of the partial file that a fetch would continue. */
-    private boolean receive(FileEntry entry, long joinedBytes) throws StorageException {
+    /** {@code partialBytes} is the expected length of the partial file that a fetch would continue. */
+    private boolean receive(FileEntry entry, long partialBytes) throws StorageException {
         try (PartialFile file = store.receive(entry)) {
             if (file.digests() == null) {
-                assertThat(file.length()).isEqualTo(joinedBytes);
+                assertThat(file.length()).isEqualTo(partialBytes);
                 return false;
             }
             assertThat(store.keep(List.of(new Whole(file, file.digests())))).allMatch(Optional::isEmpty);
