@@ -105,6 +105,8 @@ final class Connection extends ChannelInboundHandlerAdapter implements S3Exchang
     final class Tls extends SslHandler {
         Tls(SSLEngine engine) {
             super(engine);
+            // The handshake counts as part of the first request's head. Netty's 10 s can be too short in a burst.
+            setHandshakeTimeoutMillis(0);
         }
 
         @Override

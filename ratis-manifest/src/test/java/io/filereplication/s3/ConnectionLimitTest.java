@@ -16,9 +16,11 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLEngine;
 import javax.net.ssl.TrustManagerFactory;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
 import org.apache.ratis.thirdparty.io.netty.channel.embedded.EmbeddedChannel;
@@ -205,6 +207,25 @@ class ConnectionLimitTest extends WithEndpoint {
                 wire.close();
             }
         }
+    }
+
+    /** A client that opens a burst of connections can be too busy to finish their handshakes within seconds. */
+    @Test
+    void aTlsHandshakeMayTakeAsLongAsTheHeadOfARequest() throws Exception {
+        Connection.Limits limits = Connection.Limits.DEFAULT;
+        SSLEngine engine = SSLContext.getDefault().createSSLEngine();
+        engine.setUseClientMode(false);
+        EmbeddedChannel channel = new EmbeddedChannel();
+        channel.freezeTime();
+        channel.pipeline().addLast(new Connection(null, channel, limits).new Tls(engine));
+
+        for (int tick = 0; tick <= limits.timeoutTicks(); tick++) {
+            assertThat(channel.isOpen()).as("open after %d ticks", tick).isTrue();
+            channel.advanceTimeBy(limits.tick().toNanos(), TimeUnit.NANOSECONDS);
+            channel.runPendingTasks();
+        }
+
+        assertThat(channel.isOpen()).isFalse();
     }
 
     @ParameterizedTest
