@@ -38,6 +38,11 @@ final class BrokenMembership {
         }
 
         @Override
+        boolean alwaysTakesWorstMoments() {
+            return true;
+        }
+
+        @Override
         public int copies(int drawn) {
             return 1;
         }

@@ -23,8 +23,8 @@ import org.junit.jupiter.params.provider.FieldSource;
 final class CheckersBiteTest {
     private static final int SEEDS = 400;
     private static final int KERNELS = 2;
-    /** The complaint about a change of members that has lost a file. */
-    private static final String LOSS = "no voter has its file";
+    /** The complaint about a change of members that has left a file with too few copies. */
+    private static final String LOSS = "no voter has its file|must be on";
 
     /**
      * A part with a bug.
@@ -79,12 +79,12 @@ final class CheckersBiteTest {
                     "(members) a voter that is behind by more than its queue counts as a copy",
                     BrokenMembership::infersFromCounters,
                     LOSS,
-                    1),
+                    7),
             new Bug(
                     "(members) a holder denies a file that it cannot read",
                     BrokenMembership::deniesAfterErrors,
                     LOSS,
-                    1),
+                    12),
             new Bug("(members) a denial outlasts a change of the members", BrokenMembership::trustsOldDenials, LOSS, 1),
             new Bug(
                     "(members) a member that has returned is replaced",

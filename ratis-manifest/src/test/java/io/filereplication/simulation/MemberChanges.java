@@ -92,6 +92,11 @@ final class MemberChanges {
             return drawn;
         }
 
+        /** True if the voters always reply, and then stop pulling, at the worst moment. Otherwise they often do. */
+        boolean alwaysTakesWorstMoments() {
+            return false;
+        }
+
         /** True if each change replaces a voter that is only stopped for a while. */
         boolean onlyReplacesSilentVoters() {
             return false;
@@ -211,6 +216,11 @@ final class MemberChanges {
         do {
             kernel.pause(2 * SECOND);
         } while (disturbance.isActive() || !world.nodes().stream().allMatch(MemberChanges::isRunning));
+        // A process that stood still may have begun its drain after the planned end.
+        world.nodes().stream()
+                .map(SimulatedNode::life)
+                .filter(life -> life != null && life.isPaused())
+                .forEach(Life::resume);
     }
 
     private static boolean isRunning(SimulatedNode node) {
@@ -426,14 +436,14 @@ final class MemberChanges {
         /** One call on one member. */
         private final class Attempt extends SimulatedGroup {
             private final Duration timeout;
-            private final boolean awaitsMoments = faults.below(2) == 0;
+            private final boolean takesWorstMoments = faults.below(2) == 0 || settings.alwaysTakesWorstMoments();
+            private final Set<NodeId> stopped = new HashSet<>();
             /** The files that a member had when the round ended. */
             private final Set<FileVersion> earlier = new HashSet<>();
             /** The process of the leaving voter that has confirmed the last notice. */
             private @Nullable Life notified;
 
             private long roundEnd;
-            private boolean pausesAfterCount = faults.below(2) == 0;
 
             Attempt(Life operator, Duration timeout) {
                 super(operator);
@@ -488,30 +498,29 @@ final class MemberChanges {
                 return id;
             }
 
-            /** A voter may delay its reply until the moment of a favourable status, however short that moment is. */
+            /**
+             * A voter may delay its reply until the moment of a favourable status, however short that moment is. It
+             * then stops pulling, so that it cannot make a wrong status true before the change is committed.
+             */
             @Override
             MemberAnswer<NodeStatus> status(NodeId voter) {
                 MemberAnswer<NodeStatus> reply = super.status(voter);
                 Life life = reachable(voter);
-                if (life != null && life.node() != leaving && awaitsMoments && !hasEarlierFiles(life)) {
+                if (life == null || life.node() == leaving || !takesWorstMoments) {
+                    return reply;
+                }
+                if (!hasEarlierFiles(life)) {
                     kernel.awaitMoment(() -> hasEarlierFiles(life), 2 * SECOND);
-                    return statusNow(voter);
+                    reply = statusNow(voter);
+                }
+                if (hasEarlierFiles(life) && faults.areOn() && stopped.add(voter)) {
+                    fallBehind(life.node());
                 }
                 return reply;
             }
 
             private boolean hasEarlierFiles(Life life) {
                 return life.status().hasEveryFileUpTo(roundEnd);
-            }
-
-            /** The files have been counted by now, so this is the worst moment for the voters to stop pulling. */
-            @Override
-            public Map<NodeId, String> notFollowing(long index) throws InterruptedException {
-                if (pausesAfterCount) {
-                    pausesAfterCount = false;
-                    voters().forEach(MemberChanges.this::fallBehind);
-                }
-                return super.notFollowing(index);
             }
 
             @Override
