@@ -300,7 +300,7 @@ public final class Store implements LocalFiles {
                 && onDisk.stamp().sizeBytes() == sizeBytes
                 && !hasOtherContent
                 && !parts.foreign().isOther(path, sha256, onDisk.stamp());
-        if (mayHaveContent && !parts.foreign().isUnreadable(path, onDisk.stamp())) {
+        if (onDisk != null && mayHaveContent && !parts.foreign().isUnreadable(path, onDisk.stamp())) {
             return new Opening.NotReady();
         }
         opened = openTrash(path, sha256, sizeBytes);
