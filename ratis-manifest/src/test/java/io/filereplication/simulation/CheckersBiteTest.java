@@ -85,12 +85,12 @@ final class CheckersBiteTest {
                     BrokenMembership::deniesAfterErrors,
                     LOSS,
                     12),
-            new Bug("(members) a denial outlasts a change of the members", BrokenMembership::trustsOldDenials, LOSS, 1),
+            new Bug("(members) a denial outlasts a change of the members", BrokenMembership::trustsOldDenials, LOSS, 39),
             new Bug(
                     "(members) a member that has returned is replaced",
                     BrokenMembership::checksSilenceOnce,
                     "although it has returned",
-                    1),
+                    49),
             new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 21),
             new Bug(
                     "an older version's bytes are continued with a newer one's",
