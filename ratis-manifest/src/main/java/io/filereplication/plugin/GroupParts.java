@@ -286,7 +286,7 @@ final class GroupParts implements AutoCloseable {
                 raft::termReport,
                 files.trash::handle,
                 leadership.reachability::report,
-                files.removalNotice::renew,
+                files.removalNotice,
                 node.entryArrivals::position);
     }
 

@@ -64,14 +64,17 @@ public record LocalStatus(
         return Objects.requireNonNullElse(LocalStatus.class.getPackage().getImplementationVersion(), "");
     }
 
-    /** Encodes which of the requested paths this node's filter excludes. */
-    ByteString exclusions(PathsProto paths) {
-        return Exclusions.reply(paths, hasFilter, this::excludes);
-    }
-
-    private boolean excludes(FilePath path) {
-        FileEntry entry = manifest.get(path);
-        return entry != null && !puller.wants(entry) && !files.isPublished(entry);
+    /**
+     * Encodes which of the requested paths this node's filter excludes, and this node lacks. A copy in doubt counts only
+     * if this node {@code isLeaving}: it may be the last one, but it must not stand in for the copy of another voter.
+     */
+    ByteString exclusions(PathsProto paths, boolean isLeaving) {
+        return Exclusions.reply(paths, hasFilter, path -> {
+            FileEntry entry = manifest.get(path);
+            return entry != null
+                    && !puller.wants(entry)
+                    && !(isLeaving ? files.mayBePublished(entry) : files.isPublished(entry));
+        });
     }
 
     public FileStatus file(FilePath path) {

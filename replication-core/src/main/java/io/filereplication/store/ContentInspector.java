@@ -78,6 +78,9 @@ final class ContentInspector {
                 && seen.stamp().sizeBytes() == entry.sizeBytes()
                 && !foreign.isOther(path, entry.sha256(), seen.stamp())
                 && !isKeptToo(entry, seen.stamp());
+        if (known != null && known.entry().hasContentOf(entry)) {
+            foreign.setGone(known, !mayMatch);
+        }
         // An excluded copy counts until its hash decides. Otherwise its holder could leave the group with it meanwhile.
         if (known != null && !known.isDoubted() && (!mayMatch || wanted.wants(entry))) {
             journal.doubt(known);

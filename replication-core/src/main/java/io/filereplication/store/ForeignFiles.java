@@ -34,6 +34,9 @@ final class ForeignFiles {
      */
     private final Map<FilePath, Sighting> sightings = bounded();
 
+    /** The stamps of published files that the last look-up has not found at their paths. */
+    private final Map<FilePath, FileStamp> gone = bounded();
+
     /** The number of running in-place registrations for each path. The limit of concurrent puts bounds this map. */
     private final Map<FilePath, Integer> registrations = new HashMap<>();
 
@@ -96,6 +99,14 @@ final class ForeignFiles {
 
     synchronized boolean isBeingRegistered(FilePath path) {
         return registrations.containsKey(path);
+    }
+
+    synchronized void setGone(PublishedFile file, boolean isGone) {
+        gone.compute(file.path(), (path, before) -> isGone ? file.stamp() : null);
+    }
+
+    synchronized boolean isGone(PublishedFile file) {
+        return file.stamp().equals(gone.get(file.path()));
     }
 
     synchronized void syncFailed(FilePath path, FileStamp stamp) {

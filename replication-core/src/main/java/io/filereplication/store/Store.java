@@ -234,6 +234,12 @@ public final class Store implements LocalFiles {
     }
 
     @Override
+    public boolean mayBePublished(FileEntry entry) {
+        PublishedFile file = journal.get(entry.path());
+        return file != null && file.entry().hasContentOf(entry) && !(file.isDoubted() && parts.foreign().isGone(file));
+    }
+
+    @Override
     public List<PublishedFile> page(@Nullable FilePath after, int limit) {
         return journal.page(after, limit);
     }

@@ -136,6 +136,7 @@ class ExcludedCopiesTest {
         node = node.restarted(NOTHING_COLD).started();
 
         assertThat(counts(excluded)).isFalse();
+        assertThat(node.files.files().mayBePublished(excluded)).isFalse();
         assertNothingIsMissing();
     }
 
@@ -182,6 +183,8 @@ class ExcludedCopiesTest {
         node.files.disk.failReads(PATH.value()::equals);
         scan();
         assertThat(node.files.verified).contains(excluded.version());
+        assertThat(counts(excluded)).isFalse();
+        assertThat(node.files.files().mayBePublished(excluded)).isTrue();
         assertNothingIsMissing();
 
         node.files.disk.failReads(name -> false);
