@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.NavigableSet;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.atomic.AtomicLong;
@@ -46,6 +47,7 @@ final class KeptFiles {
     private final PartialNames partials;
     private final List<Lock> locks;
     private final Map<String, Kept> records = new ConcurrentHashMap<>();
+    private final Set<String> skipped = ConcurrentHashMap.newKeySet();
     /**
      * The sorted names of the files above 1 MiB. Each name starts with the digest, so files with equal content are
      * adjacent.
@@ -145,9 +147,15 @@ final class KeptFiles {
                     update(name, file -> file.foundAtStart(seen.stamp()));
                 }
             } catch (StorageException e) {
+                skipped.add(name);
                 onSkipped.accept(e);
             }
         }
+    }
+
+    /** Returns true if {@link #load} has skipped a file with this name, and that file still exists. */
+    boolean hasSkipped(String name) throws StorageException {
+        return skipped.contains(name) && disk.stat(Names.inKept(name)) != null;
     }
 
     /**

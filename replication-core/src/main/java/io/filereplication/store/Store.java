@@ -314,7 +314,7 @@ public final class Store implements LocalFiles {
             return new Opening.Opened(opened);
         }
         Kept copy = kept.get(Names.of(path, sha256));
-        boolean hasDoubtedCopy = copy != null && copy.isDoubted();
+        boolean hasDoubtedCopy = copy != null ? copy.isDoubted() : kept.hasSkipped(Names.of(path, sha256));
         // A recorded file that is gone must be verified too, because this node reports it as present until then.
         return mayHaveContent || isRecorded || hasDoubtedCopy ? new Opening.NotReady() : new Opening.NotHere();
     }

@@ -76,6 +76,23 @@ final class UnreachableDirectoryTest {
         assertThat(served(store, FIRST)).isEqualTo(OLD);
     }
 
+    /** The file may be the only copy, and a change of members relies on a denial. */
+    @Test
+    void aKeptFileThatTheStartHasSkippedIsNotDeniedUntilItIsGone() throws Exception {
+        String name = Names.inKept(Names.of(SECOND));
+        store.keep(List.of(StoreFixture.receive(store, SECOND, NEW)));
+        disk = disk.kill();
+        disk.failWhen(StorageException.Kind.FAILED, ("stat " + name)::equals);
+        store = fixture.start(disk);
+        disk.failWhen(StorageException.Kind.FAILED, step -> false);
+
+        assertThat(store.open(SECOND.path(), SECOND.sha256(), SECOND.sizeBytes()))
+                .isInstanceOf(LocalFiles.Opening.NotReady.class);
+        disk.delete(name);
+        assertThat(store.open(SECOND.path(), SECOND.sha256(), SECOND.sizeBytes()))
+                .isInstanceOf(LocalFiles.Opening.NotHere.class);
+    }
+
     @Test
     void aLaterCompactionSyncsTheDirectoryThatWasSkipped() throws Exception {
         fixture.manifest.delete(PATH, 2);
