@@ -65,8 +65,9 @@ public record LocalStatus(
     }
 
     /**
-     * Encodes which of the requested paths this node's filter excludes, and this node lacks. A copy in doubt counts only
-     * if this node {@code isLeaving}: it may be the last one, but it must not stand in for the copy of another voter.
+     * Encodes which of the requested paths this node's filter excludes, and this node lacks. A copy in doubt counts
+     * only if this node {@code isLeaving}: it may be the last one, but it must not stand in for the copy of another
+     * voter.
      */
     ByteString exclusions(PathsProto paths, boolean isLeaving) {
         return Exclusions.reply(paths, hasFilter, path -> {

@@ -236,7 +236,9 @@ public final class Store implements LocalFiles {
     @Override
     public boolean mayBePublished(FileEntry entry) {
         PublishedFile file = journal.get(entry.path());
-        return file != null && file.entry().hasContentOf(entry) && !(file.isDoubted() && parts.foreign().isGone(file));
+        return file != null
+                && file.entry().hasContentOf(entry)
+                && !(file.isDoubted() && parts.foreign().isGone(file));
     }
 
     @Override
