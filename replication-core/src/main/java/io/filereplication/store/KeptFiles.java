@@ -137,7 +137,7 @@ final class KeptFiles {
     /**
      * Loads the files that earlier processes kept. They may have been promised in any round.
      *
-     * @param onSkipped gets the failure of each file that cannot be looked at, which stays for the next start
+     * @param onSkipped gets the failure of each file that cannot be looked at, which {@link #loadIfSkipped} tries again
      */
     void load(Consumer<StorageException> onSkipped) throws StorageException {
         for (String name : disk.list(Names.KEPT)) {
@@ -153,9 +153,15 @@ final class KeptFiles {
         }
     }
 
-    /** Returns true if {@link #load} has skipped a file with this name, and that file still exists. */
-    boolean hasSkipped(String name) throws StorageException {
-        return skipped.contains(name) && disk.stat(Names.inKept(name)) != null;
+    /** Loads the file of this name if {@link #load} has skipped it. Throws for as long as its error lasts. */
+    void loadIfSkipped(String name) throws StorageException {
+        if (skipped.contains(name)) {
+            Seen seen = disk.stat(Names.inKept(name));
+            if (seen != null && seen.isFile()) {
+                update(name, file -> file.hasFile() ? file : file.foundAtStart(seen.stamp()).possiblyPromised(round()));
+            }
+            skipped.remove(name);
+        }
     }
 
     /**

@@ -194,7 +194,7 @@ public final class Store implements LocalFiles {
                 disk.delete(Names.inPartial(name));
             }
         }
-        kept.load(failure -> log.failure(LOG, "ignores a kept file until the next start", failure));
+        kept.load(failure -> log.failure(LOG, "cannot look at a kept file; will retry when it is requested", failure));
         Switch.finish(disk, journal, kept, log);
         parts.trash().load();
         losses.load();
@@ -315,8 +315,10 @@ public final class Store implements LocalFiles {
         if (opened != null) {
             return new Opening.Opened(opened);
         }
-        Kept copy = kept.get(Names.of(path, sha256));
-        boolean hasDoubtedCopy = copy != null ? copy.isDoubted() : kept.hasSkipped(Names.of(path, sha256));
+        String name = Names.of(path, sha256);
+        kept.loadIfSkipped(name);
+        Kept copy = kept.get(name);
+        boolean hasDoubtedCopy = copy != null && copy.isDoubted();
         // A recorded file that is gone must be verified too, because this node reports it as present until then.
         return mayHaveContent || isRecorded || hasDoubtedCopy ? new Opening.NotReady() : new Opening.NotHere();
     }

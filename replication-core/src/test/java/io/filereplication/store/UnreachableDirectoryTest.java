@@ -78,19 +78,22 @@ final class UnreachableDirectoryTest {
 
     /** The file may be the only copy, and a change of members relies on a denial. */
     @Test
-    void aKeptFileThatTheStartHasSkippedIsNotDeniedUntilItIsGone() throws Exception {
+    void aKeptFileThatTheStartHasSkippedIsNotDeniedAndIsUsedOnceItCanBeRead() throws Exception {
         String name = Names.inKept(Names.of(SECOND));
         store.keep(List.of(StoreFixture.receive(store, SECOND, NEW)));
         disk = disk.kill();
         disk.failWhen(StorageException.Kind.FAILED, ("stat " + name)::equals);
         store = fixture.start(disk);
+        assertThatThrownBy(() -> store.open(SECOND.path(), SECOND.sha256(), SECOND.sizeBytes()))
+                .hasMessageContaining(name);
+
         disk.failWhen(StorageException.Kind.FAILED, step -> false);
 
         assertThat(store.open(SECOND.path(), SECOND.sha256(), SECOND.sizeBytes()))
                 .isInstanceOf(LocalFiles.Opening.NotReady.class);
-        disk.delete(name);
-        assertThat(store.open(SECOND.path(), SECOND.sha256(), SECOND.sizeBytes()))
-                .isInstanceOf(LocalFiles.Opening.NotHere.class);
+        try (var received = store.receive(SECOND)) {
+            assertThat(received.digests()).as("the pull needs no peer").isNotNull();
+        }
     }
 
     @Test
