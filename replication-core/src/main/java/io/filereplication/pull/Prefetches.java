@@ -47,8 +47,6 @@ import org.slf4j.LoggerFactory;
  * fields with the owner, because a running fetch follows the growing end of its upload.
  */
 final class Prefetches {
-    static final int MAX_UPLOADS = 2 * BufferLimits.FULL.uploads();
-
     private static final Logger LOG = LoggerFactory.getLogger(Prefetches.class);
     /** A prefetch checks the free space each time it has received this many bytes. */
     private static final long SPACE_CHECK_BYTES = 4L * PrefixDigests.CHUNK_BYTES;

@@ -3,6 +3,7 @@ package io.filereplication.pull;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.ReplicationFilter;
+import io.filereplication.fetch.BufferLimits;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.store.Store;
 import java.time.Duration;
@@ -169,7 +170,7 @@ public record PullerConfig(
                 + 1
                 + PullQueue.SMALL_HOLD_WORKERS
                 + Pulls.MAX_AT_ONCE
-                + Prefetches.MAX_UPLOADS
+                + 2 * BufferLimits.FULL.uploads() // the prefetches
                 + Store.CONCATENATION_THREADS
                 + BACKGROUND_THREADS;
     }

@@ -158,7 +158,11 @@ final class KeptFiles {
         if (skipped.contains(name)) {
             Seen seen = disk.stat(Names.inKept(name));
             if (seen != null && seen.isFile()) {
-                update(name, file -> file.hasFile() ? file : file.foundAtStart(seen.stamp()).possiblyPromised(round()));
+                update(
+                        name,
+                        file -> file.hasFile()
+                                ? file
+                                : file.foundAtStart(seen.stamp()).possiblyPromised(round()));
             }
             skipped.remove(name);
         }
