@@ -85,7 +85,11 @@ final class CheckersBiteTest {
                     BrokenMembership::deniesAfterErrors,
                     LOSS,
                     12),
-            new Bug("(members) a denial outlasts a change of the members", BrokenMembership::trustsOldDenials, LOSS, 45),
+            new Bug(
+                    "(members) a denial outlasts a change of the members",
+                    BrokenMembership::trustsOldDenials,
+                    LOSS,
+                    45),
             new Bug(
                     "(members) a member that has returned is replaced",
                     BrokenMembership::checksSilenceOnce,

@@ -505,7 +505,7 @@ final class ForwardingTest {
             }
         };
         run(2, () -> {
-            world.ids().forEach(id -> world.network().links().limit(id, megabytesPerSecond * 1_000_000));
+            world.ids().forEach(id -> world.network().links().limit(id, megabytesPerSecond * 1_000_000L));
             for (int i = 0; i < uploads; i++) {
                 FilePath path = FilePath.of("file-" + i);
                 // After the first pause, the member knows all uploads.

@@ -14,7 +14,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -29,10 +28,8 @@ class ExcludedCopiesTest {
     private static final byte[] BYTES = content("bytes");
     private static final Attributes COLD = Attributes.of(Map.of("tier", "cold"));
     private static final int QUEUE_SIZE = 4;
-    private static final UnaryOperator<PullerConfig.Builder> NOTHING_COLD =
-            settings -> settings.queueSize(QUEUE_SIZE).filter((path, attributes) -> !attributes.equals(COLD));
 
-    private OneNode node = new OneNode(NOTHING_COLD).started();
+    private OneNode node = new OneNode(ExcludedCopiesTest::nothingCold).started();
     private FileEntry excluded;
 
     @BeforeEach
@@ -44,6 +41,10 @@ class ExcludedCopiesTest {
     @AfterEach
     void close() {
         node.close();
+    }
+
+    private static PullerConfig.Builder nothingCold(PullerConfig.Builder settings) {
+        return settings.queueSize(QUEUE_SIZE).filter((path, attributes) -> !attributes.equals(COLD));
     }
 
     private FileEntry excludedCopy(FilePath path) {
@@ -133,7 +134,7 @@ class ExcludedCopiesTest {
         node.advance(Duration.ofMinutes(2));
         node.files.disk.remove(PATH);
 
-        node = node.restarted(NOTHING_COLD).started();
+        node = node.restarted(ExcludedCopiesTest::nothingCold).started();
 
         assertThat(counts(excluded)).isFalse();
         assertThat(node.files.files().mayBePublished(excluded)).isFalse();
