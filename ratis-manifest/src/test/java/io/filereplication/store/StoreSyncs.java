@@ -91,11 +91,13 @@ public final class StoreSyncs {
         StoreFixture fixture = new StoreFixture();
         try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
             FileEntry entry = StoreFixture.entry("d/a", BYTES, 1);
-            store.keep(List.of(StoreFixture.receive(store, entry, BYTES)));
-            trace.of(() -> store.promise(List.of(entry), Evidence.VERIFIED_FOR_PUT))
+            trace.of(() -> store.keep(List.of(StoreFixture.receive(store, entry, BYTES))))
+                    .containing("rename|kept")
                     .is("""
+                    rename .filereplication/partial/* .filereplication/kept/*
                     fsync .filereplication/kept
                     """);
+            store.promise(List.of(entry), Evidence.VERIFIED_FOR_PUT);
 
             fixture.manifest.register(entry);
             store.publish(List.of(entry));
@@ -103,6 +105,18 @@ public final class StoreSyncs {
             trace.of(store::collect).is("""
                     fsync d
                     delete .filereplication/kept/*
+                    """);
+        }
+    }
+
+    public static void aPromisedLinkIsDurableBeforeTheReply(Trace trace) throws Exception {
+        StoreFixture fixture = new StoreFixture();
+        try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
+            FileEntry entry = fixture.pull(store, "a", BYTES, 1);
+            trace.of(() -> store.promise(List.of(entry), Evidence.REGISTERED_OR_PROMISED))
+                    .is("""
+                    link a .filereplication/kept/*
+                    fsync .filereplication/kept
                     """);
         }
     }
