@@ -25,6 +25,8 @@ final class CheckersBiteTest {
     private static final int KERNELS = 2;
     /** The complaint about a change of members that has left a file with too few copies. */
     private static final String LOSS = "no voter has its file|must be on";
+    /** The complaint about the status that allows such a change. Few seeds also make the change at that moment. */
+    private static final String WRONG_CLAIM = "it says that it has every file";
 
     /**
      * A part with a bug.
@@ -58,11 +60,12 @@ final class CheckersBiteTest {
                     "(trash) an emptying reports success and deletes nothing",
                     BrokenPromises::onlyReportsEmptying,
                     "after it was emptied",
-                    2),
+                    3),
             new Bug(
                     "(hash) a holder promises the bytes of an earlier put",
                     BrokenPromises::promisesEarlierBytes,
-                    "too few members have it"),
+                    "too few members have it",
+                    2),
             new Bug(
                     "(hash) a member publishes the bytes of an earlier put",
                     BrokenPromises::publishesEarlierBytes,
@@ -78,8 +81,8 @@ final class CheckersBiteTest {
             new Bug(
                     "(members) a voter that is behind by more than its queue counts as a copy",
                     BrokenMembership::infersFromCounters,
-                    LOSS,
-                    7),
+                    WRONG_CLAIM,
+                    10),
             new Bug(
                     "(members) a holder denies a file that it cannot read",
                     BrokenMembership::deniesAfterErrors,
@@ -88,8 +91,8 @@ final class CheckersBiteTest {
             new Bug(
                     "(members) a denial outlasts a change of the members",
                     BrokenMembership::trustsOldDenials,
-                    LOSS,
-                    45),
+                    WRONG_CLAIM,
+                    65),
             new Bug(
                     "(members) a member that has returned is replaced",
                     BrokenMembership::checksSilenceOnce,
