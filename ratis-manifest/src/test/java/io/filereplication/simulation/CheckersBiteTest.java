@@ -25,8 +25,6 @@ final class CheckersBiteTest {
     private static final int KERNELS = 2;
     /** The complaint about a change of members that has left a file with too few copies. */
     private static final String LOSS = "no voter has its file|must be on";
-    /** The complaint about the status that allows such a change. Few seeds also make the change at that moment. */
-    private static final String WRONG_CLAIM = "it says that it has every file";
 
     /**
      * A part with a bug.
@@ -81,7 +79,7 @@ final class CheckersBiteTest {
             new Bug(
                     "(members) a voter that is behind by more than its queue counts as a copy",
                     BrokenMembership::infersFromCounters,
-                    WRONG_CLAIM,
+                    LOSS,
                     10),
             new Bug(
                     "(members) a holder denies a file that it cannot read",
@@ -91,7 +89,7 @@ final class CheckersBiteTest {
             new Bug(
                     "(members) a denial outlasts a change of the members",
                     BrokenMembership::trustsOldDenials,
-                    WRONG_CLAIM,
+                    LOSS,
                     65),
             new Bug(
                     "(members) a member that has returned is replaced",
