@@ -961,9 +961,9 @@ public final class WriteQuorum {
             }
             if (!wanted.isOver() && possible < wanted.needed) {
                 int localCopies = localCopies(wanted, need.voters);
-                // If the group is too small, no member is at fault.
-                Map<NodeId, String> reasons =
-                        localCopies + wanted.needed > need.voters.size() ? Map.of() : reasons(wanted);
+                int otherVoters = wanted.next.size() + wanted.requests.size();
+                // If all of them together are too few, none is at fault.
+                Map<NodeId, String> reasons = otherVoters < wanted.needed ? Map.of() : reasons(wanted);
                 failure = isUnserved
                         ? drained(wanted.file)
                         : new TooFewCopiesException(

@@ -26,6 +26,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -614,6 +615,24 @@ class WriteQuorumTest {
                 .withThrowableThat()
                 .withMessageContaining("its filter excludes the file")
                 .withMessageNotContaining("has not replied");
+    }
+
+    /** The first replies may arrive before the caller's thread has counted the possible holders. */
+    @Test
+    void noVoterIsBlamedIfEvenAllOthersWouldBeTooFew() {
+        responses.put(B, () -> HoldAnswer.BUSY);
+        BooleanSupplier isRegistered = () -> {
+            time.runAll();
+            return true;
+        };
+
+        CompletableFuture<Long> held = quorum.holdUntilCancelled(file(10), 3, false, isRegistered);
+
+        assertThat(requestedMembers).contains(B);
+        assertThat(held)
+                .failsWithin(Duration.ZERO)
+                .withThrowableThat()
+                .withMessageContaining("needs 3 copies on voters, but only 2 can be made. ");
     }
 
     /** A node that has lost log entries sends the same reply as an overloaded one. */
