@@ -286,7 +286,7 @@ final class GroupParts implements AutoCloseable {
                 raft::termReport,
                 files.trash::handle,
                 leadership.reachability::report,
-                files.removalNotice,
+                files.removalNotice::renew,
                 node.entryArrivals::position);
     }
 

@@ -292,8 +292,9 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     @Override
-    public BitSet excluded(NodeId member, List<FilePath> paths) throws IOException, InterruptedException {
-        return exclusions.of(member, paths);
+    public BitSet excluded(NodeId member, List<FilePath> paths, boolean isLeaving)
+            throws IOException, InterruptedException {
+        return exclusions.of(member, paths, isLeaving);
     }
 
     private CompletableFuture<ByteString> send(NodeId member, ByteString request) {

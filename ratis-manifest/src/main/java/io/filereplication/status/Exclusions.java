@@ -35,12 +35,15 @@ public record Exclusions(BiFunction<NodeId, ByteString, CompletableFuture<ByteSt
 
     /** Returns true if {@code member} reports that it has no filter. */
     public boolean wantsAll(NodeId member) throws IOException, InterruptedException {
-        return request(member, List.of()).getExcluded().getWantsAll();
+        return request(member, List.of(), false).getExcluded().getWantsAll();
     }
 
-    /** Returns the positions in {@code paths} of the files that {@code member} excludes and does not have. */
-    public BitSet of(NodeId member, List<FilePath> paths) throws IOException, InterruptedException {
-        NodeStatusProto reply = request(member, paths);
+    /**
+     * Returns the positions in {@code paths} of the files that {@code member} excludes and does not have. It has a copy
+     * that it cannot verify only if it {@code isLeaving}.
+     */
+    public BitSet of(NodeId member, List<FilePath> paths, boolean isLeaving) throws IOException, InterruptedException {
+        NodeStatusProto reply = request(member, paths, isLeaving);
         if (reply.hasExcluded()) {
             return BitSet.valueOf(reply.getExcluded().getBits().toByteArray());
         }
@@ -57,8 +60,9 @@ public record Exclusions(BiFunction<NodeId, ByteString, CompletableFuture<ByteSt
         return excluded;
     }
 
-    private NodeStatusProto request(NodeId member, List<FilePath> paths) throws IOException, InterruptedException {
-        PathsProto.Builder wanted = PathsProto.newBuilder();
+    private NodeStatusProto request(NodeId member, List<FilePath> paths, boolean isLeaving)
+            throws IOException, InterruptedException {
+        PathsProto.Builder wanted = PathsProto.newBuilder().setLeaving(isLeaving);
         paths.forEach(path -> wanted.addPaths(ByteString.copyFrom(path.toUtf8())));
         ByteString request =
                 StatusMessages.newRequest().setExcluded(wanted).build().toByteString();

@@ -66,15 +66,14 @@ public record LocalStatus(
 
     /**
      * Encodes which of the requested paths this node's filter excludes, and this node lacks. A copy in doubt counts
-     * only if this node {@code isLeaving}: it may be the last one, but it must not stand in for the copy of another
-     * voter.
+     * only if this node is leaving: it may be the last one, but it must not stand in for the copy of another voter.
      */
-    ByteString exclusions(PathsProto paths, boolean isLeaving) {
+    ByteString exclusions(PathsProto paths) {
         return Exclusions.reply(paths, hasFilter, path -> {
             FileEntry entry = manifest.get(path);
             return entry != null
                     && !puller.wants(entry)
-                    && !(isLeaving ? files.mayBePublished(entry) : files.isPublished(entry));
+                    && !(paths.getLeaving() ? files.mayBePublished(entry) : files.isPublished(entry));
         });
     }
 

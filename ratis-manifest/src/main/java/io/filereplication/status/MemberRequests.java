@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  * @param term returns null while this node may not vote
  * @param emptyTrash handles the request to empty the trash
  * @param reach returns the voters to which this node can connect
- * @param removalNotice remembers that this node, or a voter beside this listener, is about to leave
+ * @param removalNotice handles a {@link RemovalNotice}
  * @param arrivals see {@link StatusMessages#requestArrivals}
  */
 public record MemberRequests(
@@ -33,7 +33,7 @@ public record MemberRequests(
         Supplier<@Nullable TermReport> term,
         Function<StatusRequestProto, ByteString> emptyTrash,
         Supplier<ReachReport> reach,
-        RemovalNotice removalNotice,
+        Supplier<ByteString> removalNotice,
         ToLongFunction<NodeId> arrivals) {
     /** Each group parses a poll again. A real one has little more than a node's id. */
     private static final int MAX_POLL_BYTES = 1024;
@@ -67,11 +67,11 @@ public record MemberRequests(
                     case JOIN_AS_LISTENER ->
                         encode(joins.apply(
                                 StatusMessages.decodeJoinRequest(parsed.getJoinAsListener(), RaftPeerRole.LISTENER)));
-                    case EXCLUDED -> status.exclusions(parsed.getExcluded(), removalNotice.isActive());
+                    case EXCLUDED -> status.exclusions(parsed.getExcluded());
                     case TERM -> TermReport.encode(term.get());
                     case EMPTY_TRASH -> emptyTrash.apply(parsed);
                     case REACH -> reach.get().encode();
-                    case REMOVAL_NOTICE -> removalNotice.renew();
+                    case REMOVAL_NOTICE -> removalNotice.get();
                     case ARRIVALS_FROM ->
                         StatusMessages.encodeArrivals(arrivals.applyAsLong(NodeId.of(parsed.getArrivalsFrom())));
                     case REQUEST_NOT_SET -> StatusMessages.UNKNOWN_REQUEST;

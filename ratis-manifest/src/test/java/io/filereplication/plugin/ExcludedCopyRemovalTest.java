@@ -12,7 +12,9 @@ import io.filereplication.pull.PullNumber;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
+import java.nio.file.attribute.PosixFilePermission;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import org.apache.ratis.protocol.RaftGroup;
@@ -22,49 +24,107 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 
-/** The last copy of a file is on a voter whose filter no longer matches it, and no other voter wants the file. */
+/** The last copies of a file are on voters whose filters no longer match it, and no other voter wants the file. */
 @Tag("slow")
 @EnabledOnOs(OS.LINUX)
 final class ExcludedCopyRemovalTest {
     private static final Duration BOUND = Duration.ofMinutes(2);
-    private static final FilePath FILE = FilePath.of("a");
+    private static final FilePath FILE = FilePath.of("d/a");
+    /** Only n1 wants this file. */
+    private static final FilePath OTHER = FilePath.of("other");
+
     private static final Attributes COLD = Attributes.of(Map.of("tier", "cold"));
 
     @AutoClose
     private final LocalCluster cluster = new LocalCluster();
 
+    private EmbeddedMember n1;
+    private EmbeddedMember n2;
+    private FileReplicationNode first;
+    private FileReplicationNode second;
+    /** The copy on n1. */
+    private Path copy;
+
     @Test
     void anUnreadableCopyKeepsItsHolderUntilItIsGone() throws Exception {
-        EmbeddedMember n1 = cluster.member("n1");
-        EmbeddedMember n2 = cluster.member("n2");
+        startTwoVoters(false);
+        makeCopyUnreadable();
+
+        assertStays(n1, FILE);
+
+        Files.delete(copy);
+        first.group().runCatchUp();
+        assertThat(second.group().changeMembers().remove(n1.id(), BOUND)).hasSize(1);
+    }
+
+    @Test
+    void anUnreadableCopyDoesNotStandInForAnotherAfterItsHolderHasFailedToLeave() throws Exception {
+        startTwoVoters(true);
+        try (FileChange change = first.files().change()) {
+            change.copies(1)
+                    .put(OTHER, cluster.source("other"), Attributes.NONE)
+                    .commit();
+        }
+        makeCopyUnreadable();
+        assertStays(n1, OTHER);
+
+        assertStays(n2, FILE);
+    }
+
+    @Test
+    void aCopyInAnUnreadableDirectoryDoesNotStandInForAnother() throws Exception {
+        startTwoVoters(true);
+        Set<PosixFilePermission> usual = Files.getPosixFilePermissions(copy.getParent());
+        try {
+            makeUnreadable(copy.getParent());
+
+            assertStays(n2, FILE);
+        } finally {
+            Files.setPosixFilePermissions(copy.getParent(), usual);
+        }
+        first.group().runCatchUp();
+        assertThat(first.group().changeMembers().remove(n2.id(), BOUND)).hasSize(1);
+    }
+
+    /** Leaves n1 with an excluded copy of {@link #FILE}, and n2 too if {@code bothHaveCopies}. */
+    private void startTwoVoters(boolean bothHaveCopies) throws Exception {
+        n1 = cluster.member("n1");
+        n2 = cluster.member("n2");
         EmbeddedMember n3 = cluster.member("n3");
         RaftGroup group = cluster.group(n1, n2, n3);
-        FileReplicationNode holder =
-                cluster.start(n1.nodeBuilder(group).setFilter((path, attributes) -> !attributes.equals(COLD)));
-        FileReplicationNode other = cluster.start(n2.nodeBuilder(group).setFilter((path, attributes) -> false));
+        first = cluster.start(n1.nodeBuilder(group).setFilter((path, attributes) -> !attributes.equals(COLD)));
+        second = cluster.start(n2.nodeBuilder(group)
+                .setFilter((path, attributes) -> bothHaveCopies && path.equals(FILE) && !attributes.equals(COLD)));
         FileReplicationNode origin = cluster.start(n3.nodeBuilder(group));
         cluster.put(origin.group(), FILE.value());
-        assertThat(holder.files().awaitLocal(FILE, BOUND)).succeedsWithin(BOUND);
+        for (FileReplicationNode holder : bothHaveCopies ? List.of(first, second) : List.of(first)) {
+            assertThat(holder.files().awaitLocal(FILE, BOUND)).succeedsWithin(BOUND);
+        }
         try (FileChange change = origin.files().change()) {
             change.copies(1).put(FILE, cluster.source(FILE.value()), COLD).commit();
         }
-        other.group().changeMembers().remove(n3.id(), BOUND);
+        second.group().changeMembers().remove(n3.id(), BOUND);
         cluster.stop(n3);
+        copy = n1.files().resolve(FILE.value());
+    }
 
-        Path copy = n1.files().resolve(FILE.value());
-        Files.setLastModifiedTime(copy, FileTime.fromMillis(0));
-        Files.setPosixFilePermissions(copy, Set.of());
-        assumeThat(Files.isReadable(copy)).as("root reads any file").isFalse();
-        holder.group().runCatchUp();
-        await().atMost(BOUND).until(() -> holder.group().members().here(FILE).held() == null);
-        assertThat(holder.group().pullStats().get(PullNumber.STORAGE_FAILURE)).isPositive();
+    private void makeCopyUnreadable() throws Exception {
+        Files.setLastModifiedTime(copy, FileTime.fromMillis(0)); // so that the scan hashes it
+        makeUnreadable(copy);
+    }
 
-        assertThatThrownBy(() -> other.group().changeMembers().remove(n1.id(), Duration.ofSeconds(3)))
+    /** Returns when n1 has noticed it. */
+    private void makeUnreadable(Path path) throws Exception {
+        Files.setPosixFilePermissions(path, Set.of());
+        assumeThat(Files.isReadable(path)).as("root reads any file").isFalse();
+        first.group().runCatchUp();
+        await().atMost(BOUND).until(() -> first.group().members().here(FILE).held() == null);
+        assertThat(first.group().pullStats().get(PullNumber.STORAGE_FAILURE)).isPositive();
+    }
+
+    private void assertStays(EmbeddedMember member, FilePath because) {
+        assertThatThrownBy(() -> second.group().changeMembers().remove(member.id(), Duration.ofSeconds(3)))
                 .isInstanceOf(MemberChangeException.class)
-                .hasMessageContaining("must be on 1 of the remaining voters, but is on 0");
-
-        Files.delete(copy);
-        holder.group().runCatchUp();
-        assertThat(other.group().changeMembers().remove(n1.id(), BOUND)).hasSize(1);
+                .hasMessageContaining(because + " must be on 1 of the remaining voters, but is on 0");
     }
 }

@@ -103,7 +103,7 @@ public abstract class GroupOfIds implements MemberChange.Group {
     }
 
     @Override
-    public final BitSet excluded(NodeId member, List<FilePath> paths) {
+    public final BitSet excluded(NodeId member, List<FilePath> paths, boolean isLeaving) {
         throw new AssertionError("No member has a filter");
     }
 }

@@ -34,11 +34,11 @@ final class ExclusionsTest {
         Exclusions filtered = member(request -> Exclusions.reply(request.getExcluded(), true, COLD::equals));
 
         assertThat(filtered.wantsAll(MEMBER)).isFalse();
-        assertThat(filtered.of(MEMBER, PATHS).stream()).containsExactly(1);
+        assertThat(filtered.of(MEMBER, PATHS, false).stream()).containsExactly(1);
         assertThat(member(request -> Exclusions.reply(request.getExcluded(), false, path -> false))
                         .wantsAll(MEMBER))
                 .isTrue();
-        assertThatThrownBy(() -> filtered.of(MEMBER, Collections.nCopies(Exclusions.MAX_PATHS + 1, COLD)))
+        assertThatThrownBy(() -> filtered.of(MEMBER, Collections.nCopies(Exclusions.MAX_PATHS + 1, COLD), false))
                 .isInstanceOf(IOException.class)
                 .hasMessage("A request has 257 paths: send at most 256");
     }
@@ -56,7 +56,7 @@ final class ExclusionsTest {
                     : unknown);
 
             assertThat(old.wantsAll(MEMBER)).isFalse();
-            assertThat(old.of(MEMBER, PATHS).stream()).containsExactly(1);
+            assertThat(old.of(MEMBER, PATHS, false).stream()).containsExactly(1);
         }
     }
 }

@@ -263,15 +263,15 @@ final class ScanPass {
         }
 
         /**
-         * A published file that is gone stops counting as published. A wanted file that cannot be checked counts as
-         * missing, and its pull checks again.
+         * A published file that is gone stops counting as published. A file that cannot be checked gets a pull, which
+         * checks again.
          */
         private Presence lookUp(FileEntry entry) {
             try {
                 return files.published(entry.path()) == null ? Presence.ABSENT : files.lookUp(entry);
             } catch (StorageException e) {
                 LOG.debug("{}: cannot check if the file is here", entry.version(), e);
-                return Presence.ABSENT;
+                return Presence.UNKNOWN;
             }
         }
     }
