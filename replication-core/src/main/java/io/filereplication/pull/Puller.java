@@ -274,6 +274,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
             // case.
             if (!files.isPublished(entry)) {
                 pulls.onRegistered(entry);
+                pulls.onPutAgain(entry);
             }
         });
     }

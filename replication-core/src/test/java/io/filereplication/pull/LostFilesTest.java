@@ -17,6 +17,7 @@ import io.filereplication.store.LocalFiles.Opening;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -255,6 +256,19 @@ final class LostFilesTest {
         });
 
         assertWaitsFor(register());
+    }
+
+    @Test
+    void aDenialBeforeAPutOfTheSameContentWithOtherAttributesMakesNoVerdict() {
+        node.started();
+        node.fetcher.once(B, item -> {
+            node.manifest.registerAgain(PATH, Attributes.of(Map.of("tier", "cold")));
+            return replies(FetchException.Kind.FILE_NOT_ON_PEER).to(item);
+        });
+
+        register();
+
+        assertThat(available()).isLessThan(node.manifest.appliedIndex());
     }
 
     @Test
