@@ -726,26 +726,24 @@ public final class MemoryDisk implements Disk {
 
     private long freeId(String name) {
         long id = (name.hashCode() & 0xffffffffL) * 1_000 + 1;
-        while (!everUsedIds.add(id) && isUsed(id)) {
+        Set<Long> used = everUsedIds.contains(id) ? usedIds() : Set.of();
+        while (!everUsedIds.add(id) && used.contains(id)) {
             id++;
         }
         return id;
     }
 
-    private boolean isUsed(long id) {
-        for (Node node : names.values()) {
-            if (node.id == id) {
-                return true;
-            }
-        }
+    private Set<Long> usedIds() {
+        Set<Long> used = new HashSet<>();
+        names.values().forEach(node -> used.add(node.id));
         for (List<Change> step : undurable) {
             for (Change change : step) {
-                if (change.before() != null && change.before().id == id) {
-                    return true;
+                if (change.before() != null) {
+                    used.add(change.before().id);
                 }
             }
         }
-        return false;
+        return used;
     }
 
     private void requireDirectoryAbove(String name) throws StorageException {
