@@ -14,6 +14,7 @@ import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerStats;
 import io.filereplication.simulation.MemberChanges.Hindrance;
 import io.filereplication.store.LocalFiles;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -115,23 +116,25 @@ final class BrokenMembership {
         @Override
         public List<FetchOutcome> fetch(NodeId peer, List<FetchItem> items) throws InterruptedException {
             Set<NodeId> members = life.withDisks();
-            List<Denial> denials = items.stream()
-                    .map(item -> new Denial(peer, item.entry().version()))
-                    .toList();
-            if (denials.stream().noneMatch(denial -> members.equals(membersAtDenial.getOrDefault(denial, members)))) {
-                FetchException old = new FetchException(FetchException.Kind.FILE_NOT_ON_PEER, "An old denial");
-                return items.stream()
-                        .<FetchOutcome>map(item -> new FetchOutcome.Failed(old, 0))
-                        .toList();
-            }
-            List<FetchOutcome> outcomes = super.fetch(peer, items);
-            for (int i = 0; i < items.size(); i++) {
-                if (outcomes.get(i) instanceof FetchOutcome.Failed failed
-                        && failed.reason().kind() == FetchException.Kind.FILE_NOT_ON_PEER) {
-                    membersAtDenial.put(denials.get(i), members);
-                }
+            List<FetchOutcome> outcomes = new ArrayList<>();
+            for (FetchItem item : items) {
+                outcomes.add(fetch(peer, item, members));
             }
             return outcomes;
+        }
+
+        private FetchOutcome fetch(NodeId peer, FetchItem item, Set<NodeId> members) throws InterruptedException {
+            Denial denial = new Denial(peer, item.entry().version());
+            if (!members.equals(membersAtDenial.getOrDefault(denial, members))) {
+                return new FetchOutcome.Failed(
+                        new FetchException(FetchException.Kind.FILE_NOT_ON_PEER, "An old denial"), 0);
+            }
+            FetchOutcome outcome = super.fetch(peer, List.of(item)).get(0);
+            if (outcome instanceof FetchOutcome.Failed failed
+                    && failed.reason().kind() == FetchException.Kind.FILE_NOT_ON_PEER) {
+                membersAtDenial.put(denial, members);
+            }
+            return outcome;
         }
     }
 

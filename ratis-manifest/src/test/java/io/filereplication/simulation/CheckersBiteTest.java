@@ -80,7 +80,7 @@ final class CheckersBiteTest {
                     "(members) a voter that is behind by more than its queue counts as a copy",
                     BrokenMembership::infersFromCounters,
                     LOSS,
-                    10),
+                    168),
             new Bug(
                     "(members) a holder denies a file that it cannot read",
                     BrokenMembership::deniesAfterErrors,
@@ -90,7 +90,7 @@ final class CheckersBiteTest {
                     "(members) a denial outlasts a change of the members",
                     BrokenMembership::trustsOldDenials,
                     LOSS,
-                    65),
+                    108),
             new Bug(
                     "(members) a member that has returned is replaced",
                     BrokenMembership::checksSilenceOnce,
@@ -106,7 +106,7 @@ final class CheckersBiteTest {
                     "a file of the right size is taken for present",
                     BrokenFiles::sizeIsEnough,
                     "but lacks|other bytes|its bytes differ",
-                    66),
+                    76),
             new Bug(
                     "publishing does not look at the manifest again",
                     BrokenManifest::doesNotHearOfDeletes,
@@ -128,12 +128,12 @@ final class CheckersBiteTest {
                     "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
                     "no registered version after a restart",
-                    15),
+                    18),
             new Bug(
                     "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
                     "but lacks",
-                    31),
+                    37),
             new Bug(
                     "(views) a view links a file that is not registered yet",
                     BrokenViews::linksWhateverThePathHas,
@@ -148,7 +148,7 @@ final class CheckersBiteTest {
                     BrokenViews::staysAtItsFirstView,
                     "acquireCurrent lacks"),
             new Bug("a page error ends the scans", BrokenManifest::pageErrorEndsScans, "does not come to rest"),
-            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 61),
+            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 75),
             new Bug(
                     "a copy that was found to be bad is only busy",
                     BrokenFiles::isBusyWithBadCopies,
@@ -164,10 +164,10 @@ final class CheckersBiteTest {
                     BrokenManifest::doesNotHearOfDeletes,
                     "does not come to rest",
                     18),
-            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 14),
+            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 15),
             new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 37),
-            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 26),
-            new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 64),
+            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 28),
+            new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 91),
             new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 20),
             new Bug("what was received in vain leaks", BrokenFiles::neverCollects, "left over in", 2),
             new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 15),
@@ -187,7 +187,7 @@ final class CheckersBiteTest {
                     "(operating) a node whose log has failed serves nothing",
                     BrokenOperations::stopsServingWhenTheLogFails,
                     "whose log has failed",
-                    32),
+                    41),
             new Bug(
                     "(application) the node waits while a callback runs",
                     BrokenOperations::waitsForTheApplication,
@@ -197,12 +197,12 @@ final class CheckersBiteTest {
                     "(application) a file is published without an event",
                     BrokenFiles::publishesSilently,
                     "the last event of",
-                    15),
+                    18),
             new Bug(
                     "(operating) a bandwidth limit is ignored",
                     BrokenOperations::ignoresLimits,
                     "allowed by a limit",
-                    7),
+                    8),
             new Bug(
                     "(operating) a secret goes before its successor is known",
                     BrokenOperations::rotatesCarelessly,
@@ -222,7 +222,7 @@ final class CheckersBiteTest {
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
                     "does not come to rest",
-                    60),
+                    136),
             new Bug(
                     "the node does not wait for its own opening",
                     BrokenOperations::doesNotWaitForItsOpening,
@@ -261,17 +261,17 @@ final class CheckersBiteTest {
                     "(store) names change before the journal is durable",
                     BrokenFiles::doesNotSyncJournal,
                     "too much",
-                    186),
+                    214),
             new Bug(
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
                     "a part of a change",
-                    101),
+                    142),
             new Bug(
                     "the files of a change appear one by one",
                     BrokenManifest::tellsOnePathAtATime,
                     "sees a part of a change",
-                    40),
+                    41),
             new Bug(
                     "after a start the files of a change appear one by one",
                     BrokenFiles::showsFilesAsTheyComeAfterAStart,

@@ -51,6 +51,8 @@ final class MemberChanges {
     private static final int CHANGES = 6;
     /** More than the queue of the puller takes, together with its allowance for new files. */
     private static final int MANY_FILES = 24;
+    /** A bandwidth limit does not delay the first bytes, so a slow transfer needs a file of several chunks. */
+    private static final int SLOW_BYTES = 2 << 20;
 
     private static final Duration TIMEOUT_WITH_FAULTS = Duration.ofSeconds(30);
     private static final Duration TIMEOUT = Duration.ofMinutes(3);
@@ -64,7 +66,7 @@ final class MemberChanges {
         OVERFLOW,
         /** The holder of new files cannot read them. */
         READ_ERROR,
-        /** A voter receives new files so slowly that the members may change meanwhile. */
+        /** A voter is denied new files, and then receives them so slowly that the members may change meanwhile. */
         SLOW_TRANSFER,
         /** Files rot or are deleted by hand, preferably the only copies. */
         DAMAGE
@@ -120,6 +122,9 @@ final class MemberChanges {
     private final Map<String, Set<SimulatedNode>> damaged = new TreeMap<>();
     /** The voters that have left without a valid notice. */
     private final Set<NodeId> unnotified = new HashSet<>();
+
+    /** Chooses the next path, so that a hindrance does not replace the few files of the one before. */
+    private int putFiles;
 
     private boolean isOver;
 
@@ -241,12 +246,13 @@ final class MemberChanges {
             case READ_ERROR -> {
                 fallBehind(other);
                 put(source, 2);
-                source.condition(SimulatedDisk.Condition.UNREADABLE);
-                disturbance.later(30 * SECOND, () -> source.condition(SimulatedDisk.Condition.HEALTHY));
+                failReads(source);
             }
             case SLOW_TRANSFER -> {
-                slowDown(other);
-                put(source, 2);
+                others.forEach(this::fallBehind);
+                put(source, 1, SLOW_BYTES);
+                failReads(source);
+                pullSlowly(other);
             }
             case DAMAGE -> {
                 fallBehind(other);
@@ -266,21 +272,31 @@ final class MemberChanges {
         }
     }
 
-    private void slowDown(SimulatedNode node) {
+    private void failReads(SimulatedNode node) {
+        node.condition(SimulatedDisk.Condition.UNREADABLE);
+        disturbance.later(30 * SECOND, () -> node.condition(SimulatedDisk.Condition.HEALTHY));
+    }
+
+    private void pullSlowly(SimulatedNode node) {
         Life life = node.life();
         if (life != null && life.isOpen()) {
             life.limit(OptionalLong.of(50));
-            disturbance.later(60 * SECOND, () -> life.limit(OptionalLong.empty()));
+            life.resume();
+            disturbance.later(120 * SECOND, () -> life.limit(OptionalLong.empty()));
         }
     }
 
-    /** Puts small files at once, and waits for some seconds at most. */
-    private void put(SimulatedNode node, int files) {
+    private void put(SimulatedNode node, int smallFiles) {
+        put(node, smallFiles, 4);
+    }
+
+    /** Puts the files at once, and waits for some seconds at most. */
+    private void put(SimulatedNode node, int files, int leastBytes) {
         Life life = node.life();
         List<Task> puts = new ArrayList<>();
         for (int i = 0; i < files && life != null && life.isOpen(); i++) {
-            FilePath path = FilePath.of("many/" + i);
-            byte[] content = world.book().newContent(4 + faults.below(1_000));
+            FilePath path = FilePath.of("many/" + putFiles++ % MANY_FILES);
+            byte[] content = world.book().newContent(leastBytes + faults.below(1_000));
             puts.add(kernel.spawn(life.process(), "put", () -> life.calls().put(path, content)));
         }
         kernel.awaitMoment(() -> puts.stream().allMatch(put -> put.state == Task.State.ENDED), 10 * SECOND);
