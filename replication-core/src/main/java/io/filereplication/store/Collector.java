@@ -307,7 +307,6 @@ final class Collector {
             if (!isAllowed()) {
                 return List.of();
             }
-            loadSkipped();
             preparation.run();
             Stream.of(lostBytes, removedFiles, secondNames).forEach(estimate -> estimate.set(0));
             try {
@@ -336,16 +335,6 @@ final class Collector {
                     .toList();
         } finally {
             collecting.unlock();
-        }
-    }
-
-    private void loadSkipped() {
-        for (String name : kept.skipped()) {
-            try {
-                kept.loadIfSkipped(name);
-            } catch (StorageException e) {
-                LOG.debug("{} still cannot be looked at", name, e);
-            }
         }
     }
 

@@ -168,11 +168,6 @@ final class KeptFiles {
         }
     }
 
-    /** Returns the names of the files that {@link #load} has skipped, and that have not been loaded since. */
-    List<String> skipped() {
-        return skipped.stream().sorted().toList();
-    }
-
     /**
      * Treats all kept files as promised until the current round ends, because an earlier process cannot have promised
      * them for longer. Called when the writer session of this process is open.

@@ -97,24 +97,6 @@ final class UnreachableDirectoryTest {
     }
 
     @Test
-    void aCollectionLoadsAKeptFileThatTheStartHasSkipped() throws Exception {
-        String name = Names.inKept(Names.of(SECOND));
-        store.keep(List.of(StoreFixture.receive(store, SECOND, NEW)));
-        disk = disk.kill();
-        disk.failWhen(StorageException.Kind.FAILED, ("stat " + name)::equals);
-        store = fixture.start(disk);
-        fixture.manifest.register(SECOND);
-        store.collect();
-        disk.failWhen(StorageException.Kind.FAILED, step -> false);
-
-        store.collect();
-
-        try (var received = store.receive(SECOND)) {
-            assertThat(received.digests()).as("the pull needs no peer").isNotNull();
-        }
-    }
-
-    @Test
     void aLaterCompactionSyncsTheDirectoryThatWasSkipped() throws Exception {
         fixture.manifest.delete(PATH, 2);
         disk.place(FilePath.of("sick/2026/other"), OLD);
