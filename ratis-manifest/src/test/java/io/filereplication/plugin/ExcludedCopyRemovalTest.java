@@ -122,9 +122,12 @@ final class ExcludedCopyRemovalTest {
         assertThat(first.group().pullStats().get(PullNumber.STORAGE_FAILURE)).isPositive();
     }
 
+    /** An election can use up the short timeout before the copies are counted. Such a removal is repeated. */
     private void assertStays(EmbeddedMember member, FilePath because) {
-        assertThatThrownBy(() -> second.group().changeMembers().remove(member.id(), Duration.ofSeconds(3)))
-                .isInstanceOf(MemberChangeException.class)
-                .hasMessageContaining(because + " must be on 1 of the remaining voters, but is on 0");
+        await().atMost(BOUND)
+                .untilAsserted(() -> assertThatThrownBy(
+                                () -> second.group().changeMembers().remove(member.id(), Duration.ofSeconds(3)))
+                        .isInstanceOf(MemberChangeException.class)
+                        .hasMessageContaining(because + " must be on 1 of the remaining voters, but is on 0"));
     }
 }
