@@ -197,7 +197,7 @@ final class CheckersBiteTest {
                     "(application) a file is published without an event",
                     BrokenFiles::publishesSilently,
                     "the last event of",
-                    18),
+                    36),
             new Bug(
                     "(operating) a bandwidth limit is ignored",
                     BrokenOperations::ignoresLimits,
