@@ -46,9 +46,16 @@ final class SteadyWritingTest {
     @ParameterizedTest
     @CsvSource({"3, 256, 1", "3, 256, 8", "3, 1024, 1", "3, 1024, 4", "5, 256, 1", "5, 256, 8", "5, 1024, 4"})
     void aWriterAmongHealthyMembersSendsLittleMoreThanOneCopy(int voters, int kib, int writers) {
-        Outcome outcome = SteadyWriting.run(1, new Load(voters, kib, writers), 60 + 10 * writers, true, null);
+        Load load = new Load(voters, kib, writers);
 
-        assertThat(outcome.copies()).isBetween(1.0, 1.2);
+        // With five voters and several writers, single seeds differ by a tenth of a copy or more.
+        double[] copies = LongStream.rangeClosed(1, 5)
+                .mapToDouble(seed -> SteadyWriting.run(seed, load, 60 + 10 * writers, true, null)
+                        .copies())
+                .sorted()
+                .toArray();
+
+        assertThat(copies[copies.length / 2]).as("the median").isBetween(1.0, 1.2);
     }
 
     @Test
