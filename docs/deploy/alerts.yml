@@ -57,7 +57,10 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.node }} has files that do not match its manifest; nothing is deleted"}
       - alert: StorageFull
-        expr: file_replication_without_room > 0 or file_replication_disk_failing == 1 or increase(file_replication_storage_failure_total[10m]) > 0
+        expr: >-
+          file_replication_without_room > 0 or file_replication_disk_failing == 1
+          or increase(file_replication_storage_failure_total[10m]) > 0
+          or max without (code) (file_replication_problems{code=~"disk_full|disk_fails"}) > 0
         labels: {severity: critical}
         annotations: {summary: "The disk of {{ $labels.node }} is full, hangs or fails"}
       - alert: FilesBlocked

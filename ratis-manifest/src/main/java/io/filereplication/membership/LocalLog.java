@@ -27,11 +27,11 @@ import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.raftlog.LogProtoUtils;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.storage.RaftStorageMetadata;
 import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
-import org.apache.ratis.util.AtomicFileOutputStream;
 import org.apache.ratis.util.function.CheckedSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -167,9 +167,11 @@ final class LocalLog {
     }
 
     /**
-     * Writes {@code raft-meta.conf} again if it is missing or older than the applied configuration in the log. Ratis
-     * writes that file only while it applies the entry, so the node would forget its members with the next purge.
-     * Returns true if it wrote the file. Blocks.
+     * Writes {@code raft-meta.conf} again if it is missing, empty or older than the applied configuration. Ratis writes
+     * that file only while it applies the entry, and only logs a failure, so the node would forget its members with the
+     * next purge. Returns true if it wrote the file. Blocks.
+     *
+     * <p>This is safe for Raft, because an applied configuration is committed, and Ratis has finished its own write.
      */
     boolean restoreConfiguration() throws IOException {
         Path file = division.getRaftStorage()
@@ -177,19 +179,30 @@ final class LocalLog {
                 .getCurrentDir()
                 .toPath()
                 .resolve("raft-meta.conf");
-        if (storedIndex(file) >= configurationIndex()) {
+        if (!lacksAppliedConfiguration(file)) {
             return false;
         }
-        // Ratis adopts a configuration under this lock, so it writes no newer one meanwhile.
+        // Ratis adopts a configuration from a leader's entries under this lock, so it applies no newer one meanwhile.
         synchronized (division) {
-            long index = configurationIndex();
-            LogEntryProto entry = index <= appliedIndex() && log.isOpened() ? log.get(index) : null;
-            if (entry == null || !entry.hasConfigurationEntry() || storedIndex(file) >= index) {
+            RaftConfiguration configuration = division.getRaftConf();
+            if (!log.isOpened() || !lacksAppliedConfiguration(file)) {
                 return false;
             }
-            DurableFiles.LOCAL.replace(file, AtomicFileOutputStream.TMP_EXTENSION, entry::writeTo);
+            long index = configuration.getLogEntryIndex();
+            // The entry may be purged already, or may have come with a snapshot.
+            LogEntryProto entry = log.get(index);
+            if (entry == null || !entry.hasConfigurationEntry()) {
+                entry = LogProtoUtils.toLogEntryProto(configuration, null, index);
+            }
+            // Ratis stores the configuration of a snapshot without the lock, so its temporary file may be in use.
+            DurableFiles.LOCAL.replace(file, ".restored", entry::writeTo);
             return true;
         }
+    }
+
+    private boolean lacksAppliedConfiguration(Path file) throws IOException {
+        long index = configurationIndex();
+        return index <= appliedIndex() && storedIndex(file) < index;
     }
 
     private static long storedIndex(Path file) throws IOException {

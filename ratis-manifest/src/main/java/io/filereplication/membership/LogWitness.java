@@ -4,12 +4,14 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.Problem.Code;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.membership.Standing.Kind;
 import io.filereplication.status.MemberLog.Commit;
 import io.filereplication.store.LocalFiles.Journaled;
+import io.filereplication.workaround.MetadataFix;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.RandomAccessFile;
@@ -22,7 +24,7 @@ import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 import org.apache.ratis.server.protocol.TermIndex;
-import org.apache.ratis.util.AtomicFileOutputStream;
+import org.apache.ratis.server.storage.RaftStorageMetadata;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -45,6 +47,8 @@ import org.slf4j.LoggerFactory;
 public final class LogWitness implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(LogWitness.class);
     private static final String FILE_NAME = "log-position";
+    /** The node has voted at most this many terms after the recorded one. */
+    private static final int UNRECORDED_TERMS = 1_000;
 
     private final NodeId self;
     private final Path file;
@@ -110,7 +114,7 @@ public final class LogWitness implements AutoCloseable {
      */
     public void restoreTerm(Path current) throws IOException {
         String[] names = current.toFile().list();
-        Path metadata = current.resolve("raft-meta");
+        Path metadata = current.resolve(MetadataFix.FILE_NAME);
         if (names == null || names.length == 0 || (former == null && Files.exists(metadata))) {
             return;
         }
@@ -138,11 +142,25 @@ public final class LogWitness implements AutoCloseable {
         }
         log.warn(LOG, "{} is missing or older than it was: restores the term {}", metadata, former.term());
         hadOlderTerm = true;
-        stored.setProperty("term", Long.toString(former.term()));
         // Recording a vote for itself prevents the node from voting for another candidate in this term.
-        stored.setProperty("votedFor", self.value());
-        DurableFiles.LOCAL.replace(
-                metadata, AtomicFileOutputStream.TMP_EXTENSION, replacement -> stored.store(replacement, ""));
+        MetadataFix.write(metadata, RaftStorageMetadata.valueOf(former.term(), RaftIds.peerId(self)));
+    }
+
+    /**
+     * Gives a term to a {@code raft-meta} that a failed write has emptied. Call this before {@link #restoreTerm}.
+     *
+     * @param hasLog false if the directory has neither an entry nor a snapshot
+     */
+    public void restoreEmptiedTerm(Path current, boolean hasLog) throws IOException {
+        Path metadata = current.resolve(MetadataFix.FILE_NAME);
+        if (!hasLog) {
+            // The directory then counts as a new one, or as a lost one. No leader could add a node with a higher term.
+            MetadataFix.write(metadata, RaftStorageMetadata.getDefault());
+        } else if (former != null) {
+            long term = Math.max(former.term(), former.lastEntry().getTerm()) + UNRECORDED_TERMS + 1;
+            MetadataFix.write(metadata, RaftStorageMetadata.valueOf(term, null));
+            log.warn(LOG, "{} was empty after a failed write: continues in term {}", metadata, term);
+        }
     }
 
     /** The history of the log that this node had before this start, or null. */

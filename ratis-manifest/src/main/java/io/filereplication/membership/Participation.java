@@ -88,6 +88,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private final AtomicBoolean hasClaimedLog = new AtomicBoolean();
     private final Runnable recordSoon;
     private final Runnable syncSoon;
+    private final Runnable restoreConfigurationSoon;
     private final ElectionPause pause = new ElectionPause();
     private final FirstReplay replay = new FirstReplay(pause);
     private final Runnable checkPausesSoon;
@@ -179,6 +180,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         this.peers = new LogIdentity(self, new OwnLog(), known, clients, host.time(), groupKind);
         this.recordSoon = coalescingTrigger(this::record, host.time());
         this.syncSoon = coalescingTrigger(witness::sync, host.time());
+        this.restoreConfigurationSoon = coalescingTrigger(this::restoreConfiguration, host.time());
         this.checkPausesSoon = coalescingTrigger(this::checkPauses, host.time());
     }
 
@@ -318,8 +320,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
     }
 
     /**
-     * Makes this node neither grant nor receive votes while writes to its log hang, or its entries reach no quorum.
-     * Otherwise, if it has the highest priority, it would reject all other candidates and be elected again.
+     * Makes this node neither grant nor receive votes while it cannot store its term, writes to its log hang, or its
+     * entries reach no quorum. Otherwise, if it has the highest priority, it would reject all other candidates and be elected again.
      */
     public void abstainFromVotes(boolean isUnable) {
         isUnableToLead = isUnable;
@@ -521,7 +523,6 @@ public final class Participation implements ManifestListener, AutoCloseable {
     /** The periodic check. Each run schedules the next one, so runs never overlap and the fields need no lock. */
     private final class Check implements Runnable {
         private long nextPollNanos = host.time().nanoTime();
-        private boolean hasCheckedConfiguration;
 
         @Override
         public void run() {
@@ -529,7 +530,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
                 LocalLog log = update(null).log();
                 if (log != null) {
                     pollIfDue(log);
-                    restoreConfigurationOnce(log);
+                    restoreConfigurationSoon.run();
                 }
                 logChanged();
                 if (mayWrite() && witness.needsSync()) {
@@ -562,19 +563,17 @@ public final class Participation implements ManifestListener, AutoCloseable {
                 peers.pollAll(state instanceof Open open && open.is(Kind.VOTING));
             }
         }
+    }
 
-        private void restoreConfigurationOnce(LocalLog log) {
-            if (hasCheckedConfiguration || state.is(Kind.LOST)) {
-                return;
+    private void restoreConfiguration() {
+        LogState now = state;
+        LocalLog log = now.log();
+        try {
+            if (log != null && !now.is(Kind.LOST) && log.restoreConfiguration()) {
+                host.log().warn(LOG, "raft-meta.conf was missing, empty or outdated: restored it from the log");
             }
-            hasCheckedConfiguration = true;
-            try {
-                if (log.restoreConfiguration()) {
-                    host.log().warn(LOG, "raft-meta.conf was missing or older than it was: restored it from the log");
-                }
-            } catch (IOException e) {
-                host.log().failure(LOG, "cannot check raft-meta.conf: {}", Reasons.of(e));
-            }
+        } catch (IOException e) {
+            host.log().failure(LOG, "cannot restore raft-meta.conf: {}", Reasons.of(e));
         }
     }
 

@@ -253,7 +253,7 @@ final class GroupLeadership implements Succession.Raft {
                 reachability.probeEntries();
             }
         }
-        participation.abstainFromVotes(isLogStuck() || reachability.isUnableToReplicate());
+        participation.abstainFromVotes(isLogStuck() || isTermUnstored() || reachability.isUnableToReplicate());
         if (!isStopping) {
             if (context.kind().isFileGroup()) {
                 long now = context.scheduler().nanoTime();
@@ -301,6 +301,11 @@ final class GroupLeadership implements Succession.Raft {
 
     private boolean isLogStuck() {
         return context.kind().isFileGroup() && health.isLogStuck();
+    }
+
+    private boolean isTermUnstored() {
+        return context.kind().isFileGroup()
+                && context.node().metadata.problem(context.settings().group()).isPresent();
     }
 
     @Override

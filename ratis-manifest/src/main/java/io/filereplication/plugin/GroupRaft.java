@@ -30,6 +30,7 @@ import io.filereplication.status.StatusMessages;
 import io.filereplication.status.TermReport;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
+import io.filereplication.workaround.MetadataFix;
 import io.filereplication.write.Writer;
 import io.filereplication.write.WriterSettings;
 import java.io.IOException;
@@ -145,7 +146,7 @@ final class GroupRaft {
                 settings.group(),
                 context.server()::started,
                 this::exclusion,
-                report::electionObstacle,
+                () -> unstoredTerm().map(Problem::sentence).or(report::electionObstacle),
                 this::isJoining,
                 participation::isRemoved,
                 node.workerFailure,
@@ -167,17 +168,23 @@ final class GroupRaft {
         GroupSettings settings = context.settings();
         LogWitness witness = new LogWitness(context.self(), settings.storageRoot(), store.journaled(), context.log());
         for (Path directory : RaftDirectories.of(context.node().properties, settings.group())) {
+            Path current = directory.resolve("current");
             try {
-                if (context.kind() != GroupKind.NODE
-                        || !RaftDirectory.examine(directory, context.node().properties)
-                                .isEmpty()) {
-                    witness.restoreTerm(directory.resolve("current"));
+                if (MetadataFix.isEmptied(current.resolve(MetadataFix.FILE_NAME))) {
+                    witness.restoreEmptiedTerm(current, hasLog(context, directory));
+                }
+                if (context.kind() != GroupKind.NODE || hasLog(context, directory)) {
+                    witness.restoreTerm(current);
                 }
             } catch (IOException e) {
-                throw unusable(directory.resolve("current"), e);
+                throw unusable(current, e);
             }
         }
         return witness;
+    }
+
+    private static boolean hasLog(GroupContext context, Path directory) throws IOException {
+        return !RaftDirectory.examine(directory, context.node().properties).isEmpty();
     }
 
     static StorageException unusable(Path raftDirectory, IOException cause) {
@@ -190,6 +197,17 @@ final class GroupRaft {
     /** Starts the checks of this node's standing. Call this once. */
     void start() {
         participation.start();
+    }
+
+    /** The problem while Ratis cannot store the term of this group. */
+    private Optional<Problem> unstoredTerm() {
+        return context.node().metadata.problem(context.settings().group());
+    }
+
+    /** Also covers the application's group beside this one, which has no status of its own. */
+    Optional<Problem> anyUnstoredTerm() {
+        MetadataFix metadata = context.node().metadata;
+        return unstoredTerm().or(() -> beside().flatMap(group -> metadata.problem(group.hosted.id())));
     }
 
     /** Empty unless this group gets the members of an application's group. */

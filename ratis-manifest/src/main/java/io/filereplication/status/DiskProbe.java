@@ -87,15 +87,28 @@ public final class DiskProbe {
                 toAccept = id.equals(expectedId) ? null : directory;
             }
         } catch (IOException e) {
-            String reason = Reasons.of(e);
-            boolean isFull = directory.toFile().getUsableSpace() == 0
-                    && directory.toFile().getTotalSpace() > 0;
-            if (!isFull && !SHORTAGE.matcher(reason).find()) {
-                failure = NodeHealth.diskFails("The disk of " + directory + " fails: " + reason, false);
+            if (!isShortage(directory, e)) {
+                failure = NodeHealth.diskFails("The disk of " + directory + " fails: " + Reasons.of(e), false);
             }
         } finally {
             health.probed(failure);
         }
+    }
+
+    /** Returns true if a write below {@code directory} has failed for lack of space, inodes or descriptors. */
+    private static boolean isShortage(Path directory, IOException failure) {
+        boolean isFull =
+                directory.toFile().getUsableSpace() == 0 && directory.toFile().getTotalSpace() > 0;
+        return isFull || SHORTAGE.matcher(Reasons.of(failure)).find();
+    }
+
+    /** Describes a failed write of Ratis's term to {@code file}. Blocks. */
+    public static Problem unstoredTerm(Path file, IOException failure) {
+        String cause = "This node cannot store its term in " + file + ": " + Reasons.of(failure);
+        String advice = " while this node keeps running, and it continues by itself";
+        return isShortage(file.resolveSibling("."), failure)
+                ? Code.DISK_FULL.problem(cause + ". Free some space, or raise that limit," + advice)
+                : Code.DISK_FAILS.problem(cause + ". Repair the disk" + advice);
     }
 
     private boolean isRootGone() throws IOException {

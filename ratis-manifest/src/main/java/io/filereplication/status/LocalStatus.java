@@ -190,6 +190,7 @@ public record LocalStatus(
             problems.add(stopped.problem());
         }
         health.diskProblem().map(RaftHealth.Problem::details).ifPresent(problems::add);
+        health.fullDiskProblem().ifPresent(problems::add);
         problems.addAll(otherProblems.get());
         displaced().ifPresent(problems::add);
         puller.problem().map(Code.HISTORY_MISMATCH::problem).ifPresent(problems::add);

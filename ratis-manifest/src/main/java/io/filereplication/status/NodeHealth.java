@@ -22,8 +22,8 @@ import org.jspecify.annotations.Nullable;
  * here.
  *
  * <p>A {@link Stall} of the log, of applying, of fetching or of publishing blames nobody, because its cause may be
- * elsewhere and may hit all members at once. Only two findings blame this node's disk: a small write to it hangs or
- * fails, or a quorum of the others has written log entries that this leader has not.
+ * elsewhere and may hit all members at once. Only two findings blame this node's disk: a small write to it, such as that of
+ * Raft's term, hangs or fails, or a quorum of the others has written log entries that this leader has not.
  *
  * <p>Writes are judged by what the writers experience. There is no periodic test entry, which would grow the log of
  * every idle group.
@@ -70,6 +70,7 @@ public final class NodeHealth {
     private long passedProbes;
     private @Nullable Path probed;
     private RaftHealth.@Nullable Problem probeFailure;
+    private @Nullable Problem unstoredTerm;
 
     /** The last failure since the last successful put, or null. */
     private @Nullable Problem cause;
@@ -188,6 +189,16 @@ public final class NodeHealth {
         }
     }
 
+    /** Records the problem while Ratis cannot store its term, or null if it can. */
+    public synchronized void updateTerm(@Nullable Problem unstored) {
+        unstoredTerm = unstored;
+    }
+
+    /** The problem while the term does not fit on the disk. Unlike a {@link #diskProblem}, it leaves the node fit. */
+    synchronized Optional<Problem> fullDiskProblem() {
+        return Optional.ofNullable(unstoredTerm).filter(problem -> problem.code() == Code.DISK_FULL);
+    }
+
     /** Returns true if the others have outrun this node as their leader, and its log has not advanced since. */
     public boolean isLogStuck() {
         return outrun.seconds() >= OUTRUN_SECONDS;
@@ -195,6 +206,9 @@ public final class NodeHealth {
 
     /** The problem while a disk of this node hangs or fails. */
     public synchronized Optional<RaftHealth.Problem> diskProblem() {
+        if (unstoredTerm != null && unstoredTerm.code() == Code.DISK_FAILS) {
+            return Optional.of(diskFails(unstoredTerm.sentence(), false));
+        }
         if (probeFailure != null && probes.seconds() >= FAILURE_SECONDS) {
             return Optional.of(probeFailure);
         }

@@ -42,6 +42,11 @@ import org.jspecify.annotations.Nullable;
  * the entry again. The fix delays the confirmation until the entries are on the disk. If that takes too long, it
  * replaces the confirmation by a request to send everything again that is not on disk. No thread of Ratis waits.
  *
+ * <p>A log that has failed even reports success for a truncation and for the writes after it, without performing them,
+ * and its flush index still counts the old entries. The fix therefore lets a replacement begin only when the whole log
+ * is on the disk. A failed log always has an entry that is not, so it is never truncated, and its flush index stays
+ * true. Rejecting a request is safe for Raft, because it equals the loss of a message.
+ *
  * <p><b>It commits one entry too many if a request names no previous entry.</b> Requests with the first entries of the
  * log are of this kind, and some heartbeats. That entry may come from an earlier leader and may never have been
  * committed. The follower then rejects the leader's entry forever, even after a restart. This happens in new groups on
@@ -79,7 +84,7 @@ public final class AppendEntriesFix implements ServerInterceptor {
                 return message;
             }
             AppendEntriesRequestProto safe = withSafeCommit(request);
-            replaceEntries(safe);
+            replaceEntries(safe, intercepted);
             return safe;
         });
     }
@@ -97,12 +102,16 @@ public final class AppendEntriesFix implements ServerInterceptor {
      * ends with the replacement: a reply is lost with its connection. Ratis then gets the request again as usual, and
      * finds all entries there.
      */
-    private void replaceEntries(AppendEntriesRequestProto request) {
+    private void replaceEntries(AppendEntriesRequestProto request, InterceptedCall<?, ?> call) {
         RaftServer running = server.get();
         RaftGroupIdProto group = request.getServerRequest().getRaftGroupId();
         RaftLog log = request.getEntriesCount() == 0 ? null : log(running, group);
         OptionalLong first = log == null ? OptionalLong.empty() : firstReplaced(log, request);
         if (running == null || log == null || first.isEmpty()) {
+            return;
+        }
+        if (!isFlushed(log, lastOnDisk(running, group))) {
+            call.reject("Has not written the log entries that the request replaces");
             return;
         }
         Collection<Long> pending = replacements.computeIfAbsent(log, absent -> new ConcurrentLinkedQueue<>());
@@ -124,6 +133,12 @@ public final class AppendEntriesFix implements ServerInterceptor {
                 pending.remove(first.getAsLong());
             }
         });
+    }
+
+    /** Returns true if the log ends at or before {@code onDisk}. Only such a log may be truncated. */
+    static boolean isFlushed(RaftLog log, long onDisk) {
+        TermIndex last = log.getLastEntryTermIndex();
+        return last == null || last.getIndex() <= onDisk;
     }
 
     /**

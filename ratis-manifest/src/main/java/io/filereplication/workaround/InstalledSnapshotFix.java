@@ -95,6 +95,9 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
             // False while the entry is not on the disk yet.
             return log.getLastCommittedIndex() >= end.getIndex();
         }
+        if (!AppendEntriesFix.isFlushed(log, log.getFlushIndex())) {
+            return false; // The log may have failed, and would then only pretend to truncate.
+        }
         LOG.warn(
                 "{}: group {} gets a snapshot up to {}, and removes its log from {} on, which was never committed",
                 running.getId(),

@@ -157,10 +157,10 @@ public final class MembershipSyncs {
                     .toPath();
             Files.delete(current.resolve("raft-meta.conf"));
             trace.of(log::restoreConfiguration).is("""
-                    create n1/raft/<uuid>/current/raft-meta.conf.tmp
-                    write n1/raft/<uuid>/current/raft-meta.conf.tmp
-                    fsync n1/raft/<uuid>/current/raft-meta.conf.tmp
-                    rename n1/raft/<uuid>/current/raft-meta.conf.tmp n1/raft/<uuid>/current/raft-meta.conf
+                    create n1/raft/<uuid>/current/raft-meta.conf.restored
+                    write n1/raft/<uuid>/current/raft-meta.conf.restored
+                    fsync n1/raft/<uuid>/current/raft-meta.conf.restored
+                    rename n1/raft/<uuid>/current/raft-meta.conf.restored n1/raft/<uuid>/current/raft-meta.conf
                     fsync n1/raft/<uuid>/current
                     """);
 

@@ -1,0 +1,185 @@
+package io.filereplication.workaround;
+
+import io.filereplication.Problem;
+import io.filereplication.disk.DurableFiles;
+import io.filereplication.time.Scheduler;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Properties;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiFunction;
+import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
+import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.DivisionInfo;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.storage.RaftStorageMetadata;
+import org.apache.ratis.util.AtomicFileOutputStream;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Repeats failed writes of {@code raft-meta}, the file with the term and the vote, in all groups of a server. After such
+ * a failure, Ratis 3.3.0 has the new term only in its memory, and may have emptied the file. A candidate ends its
+ * election, and never begins another.
+ *
+ * <p>The repair is safe for Raft:
+ *
+ * <ul>
+ *   <li>Ratis sends a vote, or a request for votes, only after it has stored that vote. It also remembers the values of
+ *       its last successful write. These values therefore contain the last vote that has left this server, and a higher
+ *       term has no such vote. The repair writes either these values, or the higher term without a vote.
+ *   <li>The repair never overwrites a newer vote. Ratis grants votes under the lock of the group, which the repair
+ *       holds. Only a candidate writes without that lock, so the repair first ends the candidacy.
+ *   <li>A candidate may become a follower at any time. It gets a local vote request in its own name and term, which can
+ *       grant no vote to another member.
+ * </ul>
+ *
+ * <p>Ratis raises a term before it stores it, so the repair waits until a second poll finds that no write has succeeded
+ * in between. A healthy group thus sees no request, no election and no lock.
+ *
+ * <p>Thread-safe.
+ */
+public final class MetadataFix {
+    public static final String FILE_NAME = "raft-meta";
+
+    private static final Logger LOG = LoggerFactory.getLogger(MetadataFix.class);
+    private static final Duration INTERVAL = Duration.ofSeconds(1);
+
+    private final Scheduler workers;
+    private final BiFunction<Path, IOException, Problem> onFailure;
+    /** The groups whose file was outdated at the last poll. */
+    private final Map<RaftGroupId, Outdated> outdated = new ConcurrentHashMap<>();
+
+    /**
+     * @param stored the values of the last successful write
+     * @param problem null until a repair has failed
+     */
+    private record Outdated(RaftStorageMetadata stored, @Nullable Problem problem) {}
+
+    /** {@code onFailure} gets the file and the error of each failed repair, and describes them. It may block. */
+    public MetadataFix(Scheduler workers, BiFunction<Path, IOException, Problem> onFailure) {
+        this.workers = workers;
+        this.onFailure = onFailure;
+    }
+
+    /** Polls the groups of a started server until the scheduler closes. Call this once. Never blocks. */
+    public void watch(RaftServer server) {
+        workers.executeAgain(INTERVAL, () -> {
+            try {
+                poll(server);
+            } finally {
+                watch(server);
+            }
+        });
+    }
+
+    /** The problem while {@code group} cannot store its term. Never blocks. */
+    public Optional<Problem> problem(RaftGroupId group) {
+        return Optional.ofNullable(outdated.get(group)).map(Outdated::problem);
+    }
+
+    private void poll(RaftServer server) {
+        Set<RaftGroupId> stillOutdated = new HashSet<>();
+        for (RaftGroupId group : server.getGroupIds()) {
+            try {
+                Outdated found = check(server.getDivision(group), outdated.get(group));
+                if (found != null) {
+                    outdated.put(group, found);
+                    stillOutdated.add(group);
+                }
+            } catch (IOException e) {
+                LOG.debug("Group {} was just removed", group, e);
+            }
+        }
+        outdated.keySet().retainAll(stillOutdated);
+    }
+
+    /** Returns null if the file is up to date, or was repaired. */
+    private @Nullable Outdated check(RaftServer.Division division, @Nullable Outdated before) throws IOException {
+        DivisionInfo info = division.getInfo();
+        // Ratis assigns the first role after it has read the file.
+        if (info.getCurrentRole() == null || !info.isAlive()) {
+            return null;
+        }
+        Path file = division.getRaftStorage().getStorageDir().getCurrentDir().toPath().resolve(FILE_NAME);
+        RaftStorageMetadata stored = division.getRaftLog().loadMetadata();
+        if (info.getCurrentTerm() <= stored.getTerm() && !isEmptied(file)) {
+            return null;
+        }
+        if (before == null || !before.stored().equals(stored)) {
+            return new Outdated(stored, null);
+        }
+        if (info.isCandidate()) {
+            endCandidacy(division);
+        }
+        try {
+            return repair(division, file) ? null : before;
+        } catch (IOException e) {
+            return new Outdated(stored, onFailure.apply(file, e));
+        }
+    }
+
+    /**
+     * A vote request makes a candidate a follower with a new election timer. Ratis waits for the thread of the election,
+     * so the caller must not hold the lock of the group.
+     */
+    private static void endCandidacy(RaftServer.Division division) {
+        RaftGroupId group = division.getMemberId().getGroupId();
+        try {
+            var unused = division.getRaftServer()
+                    .requestVote(RequestVoteRequestProto.newBuilder()
+                            .setServerRequest(RaftRpcRequestProto.newBuilder()
+                                    .setRequestorId(division.getId().toByteString())
+                                    .setRaftGroupId(RaftGroupIdProto.newBuilder().setId(group.toByteString())))
+                            .setCandidateTerm(division.getInfo().getCurrentTerm())
+                            .build());
+        } catch (IOException e) {
+            // With an empty log, Ratis grants this vote after the change of its role, and tries to store it.
+            LOG.debug("{} has not stored its own vote", division.getMemberId(), e);
+        }
+    }
+
+    /** Returns false if the server is a candidate again, or has closed the group. */
+    private static boolean repair(RaftServer.Division division, Path file) throws IOException {
+        synchronized (division) {
+            DivisionInfo info = division.getInfo();
+            if (info.isCandidate() || !info.isAlive()) {
+                return false;
+            }
+            RaftStorageMetadata stored = division.getRaftLog().loadMetadata();
+            long term = info.getCurrentTerm();
+            RaftStorageMetadata due = term > stored.getTerm() ? RaftStorageMetadata.valueOf(term, null) : stored;
+            // Ratis's own write would skip the values that it remembers, and would empty the file on a full disk.
+            write(file, due);
+            division.getRaftLog().persistMetadata(due);
+        }
+        LOG.info("{}: has stored its term again in {}", division.getMemberId(), file);
+        return true;
+    }
+
+    /** Returns true if the file exists and has no bytes, which is how a failed write of Ratis leaves it. Blocks. */
+    public static boolean isEmptied(Path file) {
+        try {
+            return Files.size(file) == 0;
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    /** Replaces the file durably, in Ratis's format. A failure leaves a complete file in place. */
+    public static void write(Path file, RaftStorageMetadata metadata) throws IOException {
+        Properties values = new Properties();
+        values.setProperty("term", Long.toString(metadata.getTerm()));
+        values.setProperty("votedFor", metadata.getVotedFor().toString());
+        DurableFiles.LOCAL.replace(file, AtomicFileOutputStream.TMP_EXTENSION, out -> values.store(out, ""));
+    }
+}
