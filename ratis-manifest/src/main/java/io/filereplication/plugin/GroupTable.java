@@ -462,6 +462,7 @@ final class GroupTable implements Referrals.Receiver {
             }
             all = all();
         }
+        shared.metadata.watch(started);
         all.forEach(group -> group.lifecycle.start());
         owner.start();
     }

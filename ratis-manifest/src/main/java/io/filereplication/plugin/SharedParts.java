@@ -10,6 +10,7 @@ import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.setup.PeerDiscovery;
 import io.filereplication.setup.ServerPorts;
+import io.filereplication.status.DiskProbe;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.stream.DataConnections;
 import io.filereplication.stream.PortProbes;
@@ -24,6 +25,7 @@ import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.ServerSessions;
 import io.filereplication.workaround.EntryArrivals;
 import io.filereplication.workaround.HostNames;
+import io.filereplication.workaround.MetadataFix;
 import io.filereplication.workaround.PrivateAccess;
 import io.filereplication.workaround.StaleConnectionFix;
 import java.io.IOException;
@@ -83,6 +85,7 @@ final class SharedParts implements AutoCloseable {
     final PortProbes portProbes;
     final StartPeriod startPeriod;
     final StaleConnectionFix staleConnections;
+    final MetadataFix metadata;
     final MemberConnections memberConnections;
     final MemberPolls polls;
     final DataConnections dataConnections;
@@ -130,6 +133,7 @@ final class SharedParts implements AutoCloseable {
             hostNames = new HostNames(
                     self.value(), probeThreads, applicationThreads.newExecutor(self + "-lookups", PROBE_WORKERS));
             staleConnections = new StaleConnectionFix(probeThreads, hostNames);
+            metadata = new MetadataFix(probeThreads, DiskProbe::unstoredTerm);
             memberConnections = new MemberConnections(
                     properties,
                     this.parameters,
