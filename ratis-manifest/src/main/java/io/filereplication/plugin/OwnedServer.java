@@ -233,7 +233,8 @@ final class OwnedServer {
             throw new IOException("The Ratis server cannot listen: " + e.getCause(), e);
         } catch (CompletionException e) {
             // Ratis loads the log and the snapshot on another thread.
-            throw new IOException(Reasons.unwrap(e) instanceof IOException ? Reasons.of(e) : Reasons.ofRoot(e), e);
+            String reason = Reasons.unwrap(e) instanceof IOException ? Reasons.of(e) : Reasons.ofRoot(e);
+            throw FullDisk.explainEmptiedTerms(new IOException(reason, e), server.getProperties());
         }
     }
 

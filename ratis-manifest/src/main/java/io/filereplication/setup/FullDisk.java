@@ -2,12 +2,14 @@ package io.filereplication.setup;
 
 import io.filereplication.disk.Names;
 import io.filereplication.log.Reasons;
+import io.filereplication.workaround.MetadataFix;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import org.apache.ratis.conf.RaftProperties;
 
 /** Explains a start that has failed on a full disk, because Ratis names neither the directory nor a way out. */
 public final class FullDisk {
@@ -15,6 +17,25 @@ public final class FullDisk {
     private static final Pattern SHORTAGE = Pattern.compile("No space left|quota exceeded");
 
     private FullDisk() {}
+
+    /**
+     * Returns {@code failure} itself unless a group of the server has a {@code raft-meta} that a failed write has emptied.
+     * Nothing records the term of an application's group, so a repair at the start could allow a second vote. Blocks.
+     */
+    public static IOException explainEmptiedTerms(IOException failure, RaftProperties properties) {
+        List<Path> emptied = RaftDirectories.entries(properties).stream()
+                .map(group -> group.toPath().resolve("current").resolve(MetadataFix.FILE_NAME))
+                .filter(MetadataFix::isEmptied)
+                .toList();
+        if (emptied.isEmpty()) {
+            return failure;
+        }
+        return new IOException(
+                "This node cannot start, because a write on a full or failing disk has emptied " + emptied
+                        + ". Do not delete or restore such a file, because the node could then vote twice. See"
+                        + " \"A server does not start with an empty raft-meta\" in the runbook",
+                failure);
+    }
 
     /** Returns {@code failure} itself unless the disk of one of the server's {@code directories} is full. Blocks. */
     public static IOException explain(IOException failure, List<Path> directories) {
