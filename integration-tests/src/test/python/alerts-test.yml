@@ -24,3 +24,18 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: b, node: n2, code: s3_keys_rejected}
             exp_annotations: {summary: "n2 reports s3_keys_rejected: look it up under 'Problem codes' in the runbook"}
       - {eval_time: 22m, alertname: NodeHasProblem, exp_alerts: [*workaround]}
+  - name: StorageFull fires while a node cannot store its term, although no file is waiting
+    interval: 1m
+    input_series:
+      - {series: 'file_replication_problems{job="j", instance="a", node="n1", group="g1", code="disk_full"}', values: 1x2 stale}
+      - {series: 'file_replication_problems{job="j", instance="b", node="n2", group="g1", code="disk_fails"}', values: 1x2 stale}
+      - {series: 'file_replication_disk_failing{job="j", instance="b", node="n2", group="g1"}', values: 1x2 0}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: StorageFull
+        exp_alerts:
+          - exp_labels: {severity: critical, job: j, instance: a, node: n1, group: g1}
+            exp_annotations: {summary: "The disk of n1 is full, hangs or fails"}
+          - exp_labels: {severity: critical, job: j, instance: b, node: n2, group: g1}
+            exp_annotations: {summary: "The disk of n2 is full, hangs or fails"}
+      - {eval_time: 4m, alertname: StorageFull}

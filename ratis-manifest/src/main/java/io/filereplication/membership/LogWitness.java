@@ -47,7 +47,7 @@ import org.slf4j.LoggerFactory;
 public final class LogWitness implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(LogWitness.class);
     private static final String FILE_NAME = "log-position";
-    /** The node has voted at most this many terms after the recorded one. */
+    /** Far more terms than elections can use between two records; see {@link #restoreEmptiedTerm}. */
     private static final int UNRECORDED_TERMS = 1_000;
 
     private final NodeId self;
@@ -148,6 +148,13 @@ public final class LogWitness implements AutoCloseable {
 
     /**
      * Gives a term to a {@code raft-meta} that a failed write has emptied. Call this before {@link #restoreTerm}.
+     * Without a record, the file of a log stays empty, and Ratis fails to start.
+     *
+     * <p>An empty file is no rollback, because the log is intact, and {@link #examine} still checks that. Raft lets a
+     * node raise its term at any time, and needs the stored vote only for the present term. So the node may vote in any
+     * term above those in which it may have voted. The record lacks at most the elections of the last two seconds,
+     * unless its own disk has failed, and the new term skips {@link #UNRECORDED_TERMS}. That margin fails only if the
+     * node has also learned another member's skipped term in those seconds.
      *
      * @param hasLog false if the directory has neither an entry nor a snapshot
      */

@@ -321,7 +321,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     /**
      * Makes this node neither grant nor receive votes while it cannot store its term, writes to its log hang, or its
-     * entries reach no quorum. Otherwise, if it has the highest priority, it would reject all other candidates and be elected again.
+     * entries reach no quorum. Otherwise, if it has the highest priority, it would reject all other candidates and be
+     * elected again.
      */
     public void abstainFromVotes(boolean isUnable) {
         isUnableToLead = isUnable;

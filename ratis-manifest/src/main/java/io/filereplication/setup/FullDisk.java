@@ -19,8 +19,9 @@ public final class FullDisk {
     private FullDisk() {}
 
     /**
-     * Returns {@code failure} itself unless a group of the server has a {@code raft-meta} that a failed write has emptied.
-     * Nothing records the term of an application's group, so a repair at the start could allow a second vote. Blocks.
+     * Returns {@code failure} itself unless a group of the server has a {@code raft-meta} that a failed write has
+     * emptied. Nothing records the term of an application's group, so a repair at the start could allow a second vote.
+     * Blocks.
      */
     public static IOException explainEmptiedTerms(IOException failure, RaftProperties properties) {
         List<Path> emptied = RaftDirectories.entries(properties).stream()

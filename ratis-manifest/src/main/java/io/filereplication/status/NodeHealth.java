@@ -22,8 +22,8 @@ import org.jspecify.annotations.Nullable;
  * here.
  *
  * <p>A {@link Stall} of the log, of applying, of fetching or of publishing blames nobody, because its cause may be
- * elsewhere and may hit all members at once. Only two findings blame this node's disk: a small write to it, such as that of
- * Raft's term, hangs or fails, or a quorum of the others has written log entries that this leader has not.
+ * elsewhere and may hit all members at once. Only two findings blame this node's disk: a small write to it, such as
+ * that of Raft's term, hangs or fails, or a quorum of the others has written log entries that this leader has not.
  *
  * <p>Writes are judged by what the writers experience. There is no periodic test entry, which would grow the log of
  * every idle group.

@@ -27,8 +27,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Repeats failed writes of {@code raft-meta}, the file with the term and the vote, in all groups of a server. After such
- * a failure, Ratis 3.3.0 has the new term only in its memory, and may have emptied the file. A candidate ends its
+ * Repeats failed writes of {@code raft-meta}, the file with the term and the vote, in all groups of a server. After
+ * such a failure, Ratis 3.3.0 has the new term only in its memory, and may have emptied the file. A candidate ends its
  * election, and never begins another.
  *
  * <p>The repair is safe for Raft:
@@ -63,7 +63,8 @@ public final class MetadataFix {
      * @param stored the values of the last successful write
      * @param problem null until a repair has failed
      */
-    private record Outdated(RaftStorageMetadata stored, @Nullable Problem problem) {}
+    private record Outdated(
+            RaftStorageMetadata stored, @Nullable Problem problem) {}
 
     /** {@code onFailure} gets the file and the error of each failed repair, and describes them. It may block. */
     public MetadataFix(Scheduler workers, BiFunction<Path, IOException, Problem> onFailure) {
@@ -110,7 +111,11 @@ public final class MetadataFix {
         if (info.getCurrentRole() == null || !info.isAlive()) {
             return null;
         }
-        Path file = division.getRaftStorage().getStorageDir().getCurrentDir().toPath().resolve(FILE_NAME);
+        Path file = division.getRaftStorage()
+                .getStorageDir()
+                .getCurrentDir()
+                .toPath()
+                .resolve(FILE_NAME);
         RaftStorageMetadata stored = division.getRaftLog().loadMetadata();
         if (info.getCurrentTerm() <= stored.getTerm() && !isEmptied(file)) {
             return null;
@@ -129,8 +134,8 @@ public final class MetadataFix {
     }
 
     /**
-     * A vote request makes a candidate a follower with a new election timer. Ratis waits for the thread of the election,
-     * so the caller must not hold the lock of the group.
+     * A vote request makes a candidate a follower with a new election timer. Ratis waits for the thread of the
+     * election, so the caller must not hold the lock of the group.
      */
     private static void endCandidacy(RaftServer.Division division) {
         RaftGroupId group = division.getMemberId().getGroupId();
@@ -139,7 +144,8 @@ public final class MetadataFix {
                     .requestVote(RequestVoteRequestProto.newBuilder()
                             .setServerRequest(RaftRpcRequestProto.newBuilder()
                                     .setRequestorId(division.getId().toByteString())
-                                    .setRaftGroupId(RaftGroupIdProto.newBuilder().setId(group.toByteString())))
+                                    .setRaftGroupId(
+                                            RaftGroupIdProto.newBuilder().setId(group.toByteString())))
                             .setCandidateTerm(division.getInfo().getCurrentTerm())
                             .build());
         } catch (IOException e) {

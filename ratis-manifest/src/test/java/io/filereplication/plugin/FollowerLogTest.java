@@ -2,7 +2,10 @@ package io.filereplication.plugin;
 
 import static io.filereplication.plugin.EmbeddedMember.newPeer;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
+import io.filereplication.NodeId;
+import io.filereplication.membership.Participation;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -11,6 +14,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
@@ -50,6 +54,8 @@ class FollowerLogTest {
     private static final long FIRST_TERM = 1_000;
 
     private static final long SECOND_TERM = 2_000;
+
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
 
     /** The entry point of Ratis's log worker. */
     private static final String LOG_WRITER = "SegmentedRaftLogWorker.runWorker";
@@ -190,14 +196,65 @@ class FollowerLogTest {
     @Test
     void doesNotConfirmAnEntryThatItCouldNotWrite() throws Exception {
         assertThat(ask(FIRST_TERM, null)).isEqualTo(AppendResult.SUCCESS);
-        Path log =
-                member.raft().resolve(group.getGroupId().getUuid().toString()).resolve("current");
-        Files.move(log, directory.resolve("elsewhere"));
+        Files.move(current(), directory.resolve("elsewhere"));
         send(FIRST_TERM, null, configuration(FIRST_TERM, 0));
         assertThat(errors.poll(60, TimeUnit.SECONDS)).isNotNull();
 
         connect();
         assertThat(ask(FIRST_TERM, null, configuration(FIRST_TERM, 0))).isEqualTo(AppendResult.INCONSISTENCY);
+    }
+
+    /** A log that has failed reports success for each task below the last index that it has written. */
+    @Test
+    void doesNotConfirmTheReplacementOfEntriesAfterItsLogHasFailed() throws Exception {
+        LogEntryProto first = configuration(FIRST_TERM, 0);
+        LogEntryProto last = configuration(FIRST_TERM, 2);
+        assertThat(ask(FIRST_TERM, null, first, configuration(FIRST_TERM, 1), last))
+                .isEqualTo(AppendResult.SUCCESS);
+        // A new term begins a new segment.
+        Files.createSymbolicLink(current().resolve("log_inprogress_3"), directory.resolve("missing/segment"));
+        send(FIRST_TERM + 1, last, configuration(FIRST_TERM + 1, 3));
+        assertThat(errors.poll(60, TimeUnit.SECONDS)).isNotNull();
+
+        connect();
+        send(SECOND_TERM, first, configuration(SECOND_TERM, 1));
+
+        await().atMost(TIMEOUT).until(() -> !errors.isEmpty() || !replies.isEmpty());
+        assertThat(replies).isEmpty();
+    }
+
+    /** Ratis fails the leader's first request, and then continues in the new term without storing it. */
+    @Test
+    void abstainsUntilItHasStoredTheTermOfALeaderWithoutAVote() throws Exception {
+        assertThat(ask(FIRST_TERM, null, configuration(FIRST_TERM, 0))).isEqualTo(AppendResult.SUCCESS);
+        Participation participation = cluster.node(member).group().parts().raft.participation;
+        Callable<Boolean> abstains =
+                () -> participation.describe(NodeId.of("n2")).abstains();
+        await().atMost(TIMEOUT).until(() -> !abstains.call());
+        Path obstacle = Files.createDirectory(current().resolve("raft-meta.tmp"));
+
+        send(SECOND_TERM, null);
+        await().atMost(TIMEOUT).until(abstains);
+
+        Files.delete(obstacle);
+        await().atMost(TIMEOUT).until(() -> !abstains.call());
+        assertThat(Files.readAllLines(current().resolve("raft-meta"))).contains("term=" + SECOND_TERM, "votedFor=");
+    }
+
+    /** A leader cannot add a node whose term is higher than its own. */
+    @Test
+    void aNodeWithoutALogStartsInTheFirstTermIfItsTermWasEmptied() throws Exception {
+        assertThat(ask(FIRST_TERM, null)).isEqualTo(AppendResult.SUCCESS);
+        stop();
+        Files.write(current().resolve("raft-meta"), new byte[0]);
+
+        start();
+
+        assertThat(ask(1, null)).isEqualTo(AppendResult.SUCCESS);
+    }
+
+    private Path current() {
+        return member.raft().resolve(group.getGroupId().getUuid() + "/current");
     }
 
     private AppendResult ask(long term, @Nullable LogEntryProto previous, LogEntryProto... entries) throws Exception {
@@ -215,7 +272,7 @@ class FollowerLogTest {
                         .setRaftGroupId(RaftGroupIdProto.newBuilder()
                                 .setId(group.getGroupId().toByteString())))
                 .setLeaderTerm(term)
-                .setLeaderCommit(term == FIRST_TERM ? RaftLog.INVALID_LOG_INDEX : 5)
+                .setLeaderCommit(term < SECOND_TERM ? RaftLog.INVALID_LOG_INDEX : 5)
                 .addAllCommitInfos(commits)
                 .addAllEntries(Arrays.asList(entries));
         if (previous != null) {

@@ -14,6 +14,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -204,6 +205,48 @@ class RolledBackNodeTest {
         // Each election writes a new list.
         Path ofFirst = directory.resolve("n1/raft/" + cluster.id().getUuid() + "/current/raft-meta.conf");
         await().atMost(LIMIT).untilAsserted(() -> assertThat(file).hasSameBinaryContentAs(ofFirst));
+    }
+
+    /** Ratis empties the file if it applies a configuration on a full disk. */
+    @Test
+    void aListOfMembersThatIsEmptiedWhileTheNodeRunsIsRestoredEvenAfterAPurge() throws Exception {
+        // Another node must lead, so that the next stop causes no election with a new list.
+        cluster.stop(n3);
+        put(n1, "b");
+        start(n3);
+        awaitFile("b");
+        cluster.stop(n3);
+        for (String name :
+                directory.resolve(raft + "/current").toFile().list((parent, file) -> file.startsWith("log_"))) {
+            delete(raft + "/current/" + name);
+        }
+        start(n3);
+        put(n3, "c");
+        Path file = directory.resolve(raft + "/current/raft-meta.conf");
+
+        Files.write(file, new byte[0]);
+
+        await().atMost(LIMIT)
+                .untilAsserted(() -> assertThat(LogEntryProto.parseFrom(Files.readAllBytes(file))
+                                .getConfigurationEntry()
+                                .getPeersList())
+                        .hasSize(3));
+    }
+
+    /** Each node may have voted in a few terms that it has not recorded. */
+    @Test
+    void nodesWhoseTermsWereEmptiedVoteAgainInMuchLaterTerms() throws Exception {
+        long term = cluster.node(n1).group().members().here().term();
+        cluster.stop(n1, n2, n3);
+        for (EmbeddedMember member : List.of(n1, n2, n3)) {
+            Files.write(member.raft().resolve(cluster.id().getUuid() + "/current/raft-meta"), new byte[0]);
+        }
+
+        start(n1, n2, n3);
+
+        put(n1, "b");
+        awaitFile("a");
+        assertThat(cluster.node(n1).group().members().here().term()).isGreaterThan(term + 900);
     }
 
     /** n2 has not seen n3's last start, so nobody can tell in time. */

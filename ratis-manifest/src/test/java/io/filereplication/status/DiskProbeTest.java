@@ -21,6 +21,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** The probe of real directories. The test moves them away, as an unmount does. */
 final class DiskProbeTest {
@@ -148,6 +150,25 @@ final class DiskProbeTest {
 
         Files.delete(obstacle);
         assertThat(run(0)).isEmpty();
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "No space left on device, DISK_FULL, true",
+        "Too many open files, DISK_FULL, true",
+        "Input/output error, DISK_FAILS, false"
+    })
+    void anUnstoredTermEndsTheReadinessOnlyIfTheDiskFails(String error, Code code, boolean isFit) {
+        Path file = raft.resolve("raft-meta");
+
+        health.updateTerm(DiskProbe.unstoredTerm(file, new IOException(error)));
+
+        Problem problem = health.fullDiskProblem()
+                .or(() -> health.diskProblem().map(RaftHealth.Problem::details))
+                .orElseThrow();
+        assertThat(problem.code()).isEqualTo(code);
+        assertThat(problem.sentence()).contains(file + ": " + error).doesNotContain("restart");
+        assertThat(health.isFit()).isEqualTo(isFit);
     }
 
     @Test

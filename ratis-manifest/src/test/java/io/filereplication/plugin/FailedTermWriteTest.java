@@ -1,0 +1,136 @@
+package io.filereplication.plugin;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
+import io.filereplication.disk.Trees;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.TransferLeadershipRequest;
+import org.apache.ratis.server.DivisionInfo;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
+
+/** An only voter with an application's group and a file group, whose writes of {@code raft-meta} fail. */
+@Tag("slow")
+class FailedTermWriteTest {
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
+
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster(TIMEOUT);
+
+    private final EmbeddedMember member = cluster.member("n1");
+    private final RaftGroupId application = cluster.id();
+    private final RaftGroupId files = GroupBeside.idOf(application);
+
+    @BeforeEach
+    void start() throws Exception {
+        RaftProperties properties = member.properties();
+        properties.set("raft.server.leaderelection.leader.step-down.wait-time", "1s");
+        FileReplicationServer server =
+                cluster.start(member.builder(cluster.group(member)).setProperties(properties));
+        cluster.put(server, "a");
+        await().atMost(TIMEOUT).until(info(application)::isLeaderReady);
+    }
+
+    private DivisionInfo info(RaftGroupId group) throws IOException {
+        return cluster.server(member).server().getDivision(group).getInfo();
+    }
+
+    private Path metadata(RaftGroupId group) {
+        return member.raft().resolve(group.getUuid() + "/current/raft-meta");
+    }
+
+    private List<Problem> problems() {
+        return cluster.server(member).group(application).parts().status.local.problems();
+    }
+
+    /** Puts a directory in the place of Ratis's temporary file, and causes an election. Returns that directory. */
+    private Path failElection(RaftGroupId group) throws IOException {
+        Path obstacle = Files.createDirectory(metadata(group).resolveSibling("raft-meta.tmp"));
+        DivisionInfo info = info(group);
+        long term = info.getCurrentTerm();
+        var stepDown = new TransferLeadershipRequest(ClientId.randomId(), member.id(), group, 1, null, 60_000);
+        assertThat(cluster.server(member).server().transferLeadership(stepDown).isSuccess())
+                .isTrue();
+        await().atMost(TIMEOUT).until(() -> info.getCurrentTerm() > term);
+        return obstacle;
+    }
+
+    private void awaitProblemOf(RaftGroupId group) {
+        await().atMost(TIMEOUT)
+                .untilAsserted(() -> assertThat(problems()).anySatisfy(problem -> {
+                    assertThat(problem.code()).isEqualTo(Code.DISK_FAILS);
+                    assertThat(problem.sentence()).contains("cannot store its term in " + metadata(group) + ": ");
+                }));
+    }
+
+    @Test
+    void bothGroupsReportTheDiskAndElectALeaderWhenItWorksAgain() throws Exception {
+        Path ofApplication = failElection(application);
+        awaitProblemOf(application);
+        Path ofFiles = failElection(files);
+        awaitProblemOf(files);
+        assertThat(problems()).noneMatch(problem -> problem.sentence().contains("restart"));
+        assertThat(cluster.server(member).group(application).raftProblem().stream())
+                .noneMatch(problem -> problem.needsRestart());
+
+        Trees.delete(ofApplication);
+        Trees.delete(ofFiles);
+
+        await().atMost(TIMEOUT).until(info(application)::isLeaderReady);
+        cluster.put(cluster.server(member), "b");
+        await().atMost(TIMEOUT).until(() -> problems().isEmpty());
+    }
+
+    @Test
+    void anEmptiedFileGetsItsTermAndItsVoteBackWithoutAnElection() throws Exception {
+        long term = info(application).getCurrentTerm();
+
+        Files.write(metadata(application), new byte[0]);
+
+        await().atMost(TIMEOUT)
+                .untilAsserted(() ->
+                        assertThat(Files.readAllLines(metadata(application))).contains("term=" + term, "votedFor=n1"));
+        assertThat(info(application).isLeader()).isTrue();
+        assertThat(info(application).getCurrentTerm()).isEqualTo(term);
+    }
+
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void aStartNamesTheEmptiedFileOfTheApplicationAndTheRunbookBringsItBack() throws Exception {
+        long term = info(application).getCurrentTerm();
+        cluster.stop(member);
+        Files.write(metadata(application), new byte[0]);
+        Files.write(metadata(files), new byte[0]);
+
+        assertThatThrownBy(this::start)
+                .isInstanceOf(IOException.class)
+                .hasMessageContaining("has emptied [" + metadata(application) + "]")
+                .hasMessageContaining("A server does not start with an empty raft-meta");
+        assertThat(metadata(application)).isEmptyFile();
+
+        String command = Files.readAllLines(Path.of("../docs/runbook.md")).stream()
+                .filter(line -> line.contains("votedFor="))
+                .findFirst()
+                .orElseThrow();
+        assertThat(FullDiskStartTest.run("env", "FILE=" + metadata(application), "sh", "-ec", command))
+                .isTrue();
+        start();
+
+        assertThat(info(application).getCurrentTerm()).isGreaterThan(term + 1_000_000);
+    }
+}
