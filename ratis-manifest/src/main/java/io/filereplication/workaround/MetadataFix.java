@@ -127,7 +127,8 @@ public final class MetadataFix {
             endCandidacy(division);
         }
         try {
-            return repair(division, file) ? null : before;
+            // A candidate that stays one cannot test its disk. It drops the problem, so that it accepts vote requests.
+            return repair(division, file) ? null : new Outdated(stored, null);
         } catch (IOException e) {
             return new Outdated(stored, onFailure.apply(file, e));
         }
@@ -154,7 +155,7 @@ public final class MetadataFix {
         }
     }
 
-    /** Returns false if the server is a candidate again, or has closed the group. */
+    /** Returns false if the server is a candidate, or has closed the group. */
     private static boolean repair(RaftServer.Division division, Path file) throws IOException {
         synchronized (division) {
             DivisionInfo info = division.getInfo();

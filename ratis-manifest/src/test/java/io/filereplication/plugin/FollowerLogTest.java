@@ -2,6 +2,7 @@ package io.filereplication.plugin;
 
 import static io.filereplication.plugin.EmbeddedMember.newPeer;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIOException;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.NodeId;
@@ -14,7 +15,6 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.BlockingQueue;
-import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
@@ -25,10 +25,14 @@ import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.LeaderElectionManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -227,18 +231,39 @@ class FollowerLogTest {
     @Test
     void abstainsUntilItHasStoredTheTermOfALeaderWithoutAVote() throws Exception {
         assertThat(ask(FIRST_TERM, null, configuration(FIRST_TERM, 0))).isEqualTo(AppendResult.SUCCESS);
-        Participation participation = cluster.node(member).group().parts().raft.participation;
-        Callable<Boolean> abstains =
-                () -> participation.describe(NodeId.of("n2")).abstains();
-        await().atMost(TIMEOUT).until(() -> !abstains.call());
+        await().atMost(TIMEOUT).until(() -> !abstains());
         Path obstacle = Files.createDirectory(current().resolve("raft-meta.tmp"));
 
         send(SECOND_TERM, null);
-        await().atMost(TIMEOUT).until(abstains);
+        await().atMost(TIMEOUT).until(this::abstains);
 
         Files.delete(obstacle);
-        await().atMost(TIMEOUT).until(() -> !abstains.call());
+        await().atMost(TIMEOUT).until(() -> !abstains());
         assertThat(Files.readAllLines(current().resolve("raft-meta"))).contains("term=" + SECOND_TERM, "votedFor=");
+    }
+
+    /** Only another member's request makes this candidate a follower, and lets it store its term. */
+    @Test
+    void aPausedCandidateWithAnUnstoredVoteDoesNotAbstainForEver() throws Exception {
+        LogEntryProto first = configuration(FIRST_TERM, 0);
+        assertThat(ask(FIRST_TERM, null, first)).isEqualTo(AppendResult.SUCCESS);
+        await().atMost(TIMEOUT).until(() -> !abstains() && !participation().isReplaying());
+        RaftServer server = cluster.node(member).server();
+        var pause = LeaderElectionManagementRequest.newPause(ClientId.randomId(), member.id(), group.getGroupId(), 1);
+        assertThat(server.leaderElectionManagement(pause).isSuccess()).isTrue();
+        Path obstacle = Files.createDirectory(current().resolve("raft-meta.tmp"));
+        RequestVoteRequestProto vote = RequestVoteRequestProto.newBuilder()
+                .setServerRequest(from("n2"))
+                .setCandidateTerm(SECOND_TERM)
+                .setCandidateLastEntry(TermIndex.valueOf(first).toProto())
+                .build();
+        assertThatIOException().isThrownBy(() -> server.requestVote(vote));
+        await().atMost(TIMEOUT).until(() -> ask(SECOND_TERM, first) == AppendResult.SUCCESS && abstains());
+        await().atMost(TIMEOUT).until(server.getDivision(group.getGroupId()).getInfo()::isCandidate);
+
+        Files.delete(obstacle);
+
+        await().atMost(TIMEOUT).until(() -> !abstains());
     }
 
     /** A leader cannot add a node whose term is higher than its own. */
@@ -253,6 +278,14 @@ class FollowerLogTest {
         assertThat(ask(1, null)).isEqualTo(AppendResult.SUCCESS);
     }
 
+    private Participation participation() {
+        return cluster.node(member).group().parts().raft.participation;
+    }
+
+    private boolean abstains() {
+        return participation().describe(NodeId.of("n2")).abstains();
+    }
+
     private Path current() {
         return member.raft().resolve(group.getGroupId().getUuid() + "/current");
     }
@@ -265,12 +298,8 @@ class FollowerLogTest {
     /** Sends the entries that follow {@code previous}, or the first entries of the log. */
     private void send(long term, @Nullable LogEntryProto previous, LogEntryProto... entries) {
         AppendEntriesRequestProto.Builder request = AppendEntriesRequestProto.newBuilder()
-                .setServerRequest(RaftRpcRequestProto.newBuilder()
-                        // The node knows no address of this leader, so it cannot request the leader's history.
-                        .setRequestorId(ByteString.copyFromUtf8("leader-" + term))
-                        .setReplyId(peers.get(0).getId().toByteString())
-                        .setRaftGroupId(RaftGroupIdProto.newBuilder()
-                                .setId(group.getGroupId().toByteString())))
+                // The node knows no address of this leader, so it cannot request the leader's history.
+                .setServerRequest(from("leader-" + term))
                 .setLeaderTerm(term)
                 .setLeaderCommit(term < SECOND_TERM ? RaftLog.INVALID_LOG_INDEX : 5)
                 .addAllCommitInfos(commits)
@@ -279,6 +308,14 @@ class FollowerLogTest {
             request.setPreviousLog(TermIndex.valueOf(previous).toProto());
         }
         requests.onNext(request.build());
+    }
+
+    private RaftRpcRequestProto.Builder from(String sender) {
+        return RaftRpcRequestProto.newBuilder()
+                .setRequestorId(ByteString.copyFromUtf8(sender))
+                .setReplyId(peers.get(0).getId().toByteString())
+                .setRaftGroupId(
+                        RaftGroupIdProto.newBuilder().setId(group.getGroupId().toByteString()));
     }
 
     private AppendResult nextReply() throws InterruptedException {
