@@ -154,6 +154,12 @@ class FollowerLogTest {
             start();
             LogEntryProto second = configuration(SECOND_TERM, 1);
             send(SECOND_TERM, first, second);
+            // A request that arrives before the log has the new entry is rejected, and gets no reply.
+            RaftLog log = cluster.node(member)
+                    .server()
+                    .getDivision(group.getGroupId())
+                    .getRaftLog();
+            await().atMost(TIMEOUT).until(() -> log.contains(TermIndex.valueOf(second)));
             connect();
             send(SECOND_TERM, first, second);
             assertThat(List.of(nextReply(), nextReply())).containsOnly(AppendResult.INCONSISTENCY);
