@@ -189,11 +189,12 @@ final class SharedParts implements AutoCloseable {
 
     /**
      * Checks the secrets regularly, so that even an idle node takes and logs each step of a rotation. Also closes
-     * unused connections.
+     * unused connections, and starts the callbacks that have lacked a thread. This task always keeps its own thread.
      */
     private void watchSecrets() {
         try {
             secretsThread.sleep(SECRETS_INTERVAL);
+            applicationThreads.wakeWorker();
             secrets.look();
             SecretTls tls = SecretTls.in(parameters);
             if (tls != null) {

@@ -35,6 +35,7 @@ import org.apache.ratis.client.DataStreamClientRpc;
 import org.apache.ratis.client.api.DataStreamInput;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.proto.RaftProtos.DataStreamPacketHeaderProto;
 import org.apache.ratis.protocol.DataStreamReply;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -225,11 +226,26 @@ final class DataStreamConnection {
         // addresses.
         InetAddress target = names.select(address()).getAddress();
         dialled = target;
-        DataStreamClient built = HostNames.buildClient(address(), target, newClient()::build);
+        DataStreamClient built = HostNames.buildClient(address(), target, this::buildClient);
         synchronized (lock) {
             client = built; // if the connection was retired meanwhile, the release closes the client
             throwIfRetired();
             return built;
+        }
+    }
+
+    /**
+     * Ratis shuts its shared event loops down with their last connection, which starts the threads of the unused loops.
+     * If one of them cannot start, Ratis rejects each later use of these loops in this JVM. All further connections of
+     * this server then get an event loop of their own.
+     */
+    private DataStreamClient buildClient() {
+        try {
+            return newClient().build();
+        } catch (IllegalStateException sharedLoopsAreDead) {
+            NettyConfigKeys.DataStream.Client.setWorkerGroupSize(properties, 1);
+            NettyConfigKeys.DataStream.Client.setWorkerGroupShare(properties, false);
+            return newClient().build();
         }
     }
 

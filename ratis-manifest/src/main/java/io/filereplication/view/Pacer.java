@@ -3,10 +3,10 @@ package io.filereplication.view;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
-import java.util.function.Predicate;
 
 /**
  * Starts the passes of one follower, and rests after each. All requests during a pass and its rest share the next pass.
@@ -23,10 +23,8 @@ final class Pacer {
     /** A reader waits at most this long for all rests together. */
     private static final Duration MAX_AWAITED_REST = Duration.ofSeconds(1);
 
-    private static final Duration REST_WITHOUT_THREAD = Duration.ofSeconds(1);
-
     private final Scheduler timer;
-    private final Predicate<Runnable> tryExecute;
+    private final Executor workers;
     private final Pass pass;
     private final AtomicReference<State> state = new AtomicReference<>(new Idle());
     /** The number of readers that have waited for {@link #MAX_AWAITED_REST}, and are still waiting. */
@@ -56,10 +54,9 @@ final class Pacer {
     /** A pass or its rest is in progress, and there was no request since that pass began. */
     private record Busy() implements State {}
 
-    /** {@code tryExecute} passes a task to a worker, or returns false. */
-    Pacer(Scheduler timer, Predicate<Runnable> tryExecute, Pass pass) {
+    Pacer(Scheduler timer, Executor workers, Pass pass) {
         this.timer = timer;
-        this.tryExecute = tryExecute;
+        this.workers = workers;
         this.pass = pass;
     }
 
@@ -67,7 +64,7 @@ final class Pacer {
     void request() {
         State before = state.getAndUpdate(now -> now instanceof Due ? now : new Due(timer.nanoTime()));
         if (before instanceof Idle) {
-            start();
+            workers.execute(this::passAndRest);
         }
     }
 
@@ -93,12 +90,6 @@ final class Pacer {
     /** The time for which a requested pass has been waiting to begin. */
     Duration delay() {
         return state.get() instanceof Due due ? Duration.ofNanos(timer.nanoTime() - due.sinceNanos()) : Duration.ZERO;
-    }
-
-    private void start() {
-        if (!tryExecute.test(this::passAndRest)) {
-            timer.schedule(REST_WITHOUT_THREAD, this::rested);
-        }
     }
 
     private void passAndRest() {
@@ -128,7 +119,7 @@ final class Pacer {
     private void rested() {
         State after = state.updateAndGet(now -> now instanceof Busy ? new Idle() : now);
         if (after instanceof Due) {
-            start();
+            workers.execute(this::passAndRest);
         }
     }
 }

@@ -12,8 +12,8 @@ import io.filereplication.view.ViewLeases.Use;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -43,8 +43,8 @@ final class SpaceRecovery {
     private final Supplier<List<Stall>> stalled;
     private final Supplier<CompletableFuture<Long>> barrier;
     private final Scheduler scheduler;
-    /** Passes a task to a worker, or returns false. Puts of slow streams can occupy all workers of the scheduler. */
-    private final Predicate<Runnable> tryExecute;
+    /** Runs the checks, because puts of slow streams can occupy all workers of the scheduler. */
+    private final Executor workers;
 
     private final NodeLog log;
     /** True from the request of a check to its end. The check owns the fields below. */
@@ -61,7 +61,7 @@ final class SpaceRecovery {
             Supplier<List<Stall>> stalled,
             Supplier<CompletableFuture<Long>> barrier,
             Scheduler scheduler,
-            Predicate<Runnable> tryExecute,
+            Executor workers,
             NodeLog log) {
         this.manifest = manifest;
         this.files = files;
@@ -69,7 +69,7 @@ final class SpaceRecovery {
         this.stalled = stalled;
         this.barrier = barrier;
         this.scheduler = scheduler;
-        this.tryExecute = tryExecute;
+        this.workers = workers;
         this.log = log;
         this.mayWithholdAtNanos = scheduler.nanoTime();
     }
@@ -82,13 +82,7 @@ final class SpaceRecovery {
     }
 
     private void checkLater() {
-        scheduler.schedule(CHECK_PAUSE, () -> execute(() -> check(false)));
-    }
-
-    private void execute(Runnable step) {
-        if (!tryExecute.test(step)) {
-            checkLater();
-        }
+        scheduler.schedule(CHECK_PAUSE, () -> workers.execute(() -> check(false)));
     }
 
     private void check(boolean hasLeader) {
@@ -108,7 +102,7 @@ final class SpaceRecovery {
         Scheduler.Cancellable limit = scheduler.schedule(BARRIER_TIMEOUT, () -> current.cancel(false));
         var unused = current.whenComplete((index, failure) -> {
             limit.cancel();
-            execute(failure == null ? () -> check(true) : this::checked);
+            workers.execute(failure == null ? () -> check(true) : this::checked);
         });
     }
 

@@ -30,8 +30,6 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.Executor;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
@@ -196,7 +194,7 @@ public final class ViewFollowers implements ManifestListener {
                         this::stalls,
                         barrier,
                         timer,
-                        task -> tryExecute(threads.own(), task),
+                        threads.own(),
                         log);
     }
 
@@ -298,16 +296,6 @@ public final class ViewFollowers implements ManifestListener {
         followers.forEach(Follower::passNow);
     }
 
-    private boolean tryExecute(Executor executor, Runnable task) {
-        try {
-            executor.execute(task);
-            return true;
-        } catch (RejectedExecutionException | OutOfMemoryError e) { // mostly: no more threads
-            log.error(LOG, "cannot start a thread for followed views", e);
-            return false;
-        }
-    }
-
     /** Runs the passes of one prefix. Its {@link Pacer} decides when, and its {@link ViewLeases} serve the readers. */
     private final class Follower implements FollowedViews, ViewLeases.Listener {
         private final String prefix;
@@ -335,8 +323,7 @@ public final class ViewFollowers implements ManifestListener {
             this.views = views;
             this.source = source;
             this.leases = new ViewLeases(prefix, barrier, refusal, this);
-            this.pacer =
-                    timer == null ? null : new Pacer(timer, task -> tryExecute(threads.own(), task), this::pacedPass);
+            this.pacer = timer == null ? null : new Pacer(timer, threads.own(), this::pacedPass);
         }
 
         void wake() {
@@ -595,8 +582,8 @@ public final class ViewFollowers implements ManifestListener {
             }
 
             void request() {
-                if (requests.getAndIncrement() == 0 && !tryExecute(threads.application(), this::run)) {
-                    requests.set(0);
+                if (requests.getAndIncrement() == 0) {
+                    threads.application().execute(this::run);
                 }
             }
 

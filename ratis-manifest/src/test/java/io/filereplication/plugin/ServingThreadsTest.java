@@ -166,6 +166,29 @@ class ServingThreadsTest {
         assertThat(threadsOf(idle)).isEmpty();
     }
 
+    /** Views, events and futures send no further task until their last one has run. */
+    @Test
+    void aCallbackWhoseThreadCouldNotStartRunsWithoutAFurtherTask() {
+        // Fails the creation of each thread by this one.
+        ThreadLocal<Boolean> limit = new InheritableThreadLocal<>() {
+            @Override
+            protected Boolean childValue(Boolean parent) {
+                throw new OutOfMemoryError("unable to create native thread, on purpose");
+            }
+        };
+        CompletableFuture<Boolean> ran = new CompletableFuture<>();
+        try (SharedParts shared = shared(new RaftProperties())) {
+            limit.set(true);
+            try {
+                shared.applicationThreads.newExecutor("callback", 1).execute(() -> ran.complete(true));
+            } finally {
+                limit.remove();
+            }
+
+            assertThat(ran).succeedsWithin(TIMEOUT);
+        }
+    }
+
     private static List<String> threadsOf(NodeId node) {
         return Thread.getAllStackTraces().keySet().stream()
                 .map(Thread::getName)

@@ -21,6 +21,7 @@ import io.filereplication.workaround.HostNames;
 import io.filereplication.workaround.PendingWrites;
 import java.io.IOException;
 import java.io.InputStream;
+import java.lang.reflect.Field;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
@@ -40,6 +41,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
@@ -55,6 +57,7 @@ import org.apache.ratis.server.api.DataStreamApi;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
+import org.apache.ratis.util.ReferenceCountedObject;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -117,6 +120,37 @@ class DataStreamTransportTest {
                             FetchException.class, e -> assertThat(e.kind()).isEqualTo(FetchException.Kind.UNREACHABLE))
                     .hasMessageContaining("ended");
         }
+    }
+
+    @Test
+    void aConnectionOpensAfterRatisHasFailedToShutItsSharedEventLoopsDown() throws Exception {
+        server((request, stream) -> {
+            send(stream, bytes("reply"));
+            stream.close();
+            return 0;
+        });
+        killSharedEventLoops();
+
+        try (PeerTransport.Response response = transport().send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+            assertThat(text(response)).isEqualTo("reply");
+        }
+    }
+
+    /** Gives Ratis the state that an error in the last release of these loops leaves, until the end of the test. */
+    @SuppressWarnings("unchecked")
+    private void killSharedEventLoops() throws ReflectiveOperationException {
+        Field field = Class.forName("org.apache.ratis.netty.client.NettyClientStreamRpc$WorkerGroupGetter")
+                .getDeclaredField("SHARED");
+        field.setAccessible(true);
+        Object shared = ((Function<RaftProperties, ?>) field.get(null)).apply(new RaftProperties());
+        Field loops = shared.getClass().getDeclaredField("valueWrapper");
+        loops.setAccessible(true);
+        Object before = loops.get(shared);
+        open.add(() -> loops.set(shared, before));
+        var released = ReferenceCountedObject.newBuilder().setValue("loops").build();
+        released.retain();
+        released.release();
+        loops.set(shared, released);
     }
 
     /** Ratis would reconnect on an event loop that all connections share, and wait there for another such loop. */

@@ -11,7 +11,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.Executor;
-import java.util.concurrent.RejectedExecutionException;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -132,21 +131,7 @@ public final class Announcements {
                     FileEvents.MOST_WAITING);
         }
         if (!wasDelivering) {
-            startDelivery();
-        }
-    }
-
-    private void startDelivery() {
-        try {
             executor.execute(this::deliverAll);
-        } catch (RejectedExecutionException | OutOfMemoryError e) { // usually, no more threads can be created
-            synchronized (this) {
-                isDelivering = false;
-            }
-            log.error(
-                    LOG,
-                    "cannot start a thread for the application's events: they are delivered with the next event",
-                    e);
         }
     }
 

@@ -137,7 +137,11 @@ public final class WorkerPool {
         requests.add(queue);
     }
 
-    private void wakeWorker() {
+    /**
+     * Wakes or starts a worker if tasks are waiting for one. Each new task does that too. Call this regularly for a pool
+     * whose users send no further task until the last one has run, because its thread may have failed to start.
+     */
+    public void wakeWorker() {
         synchronized (this) {
             if (isWaking || requests.isEmpty()) {
                 return;
@@ -147,7 +151,7 @@ public final class WorkerPool {
         try {
             workers.execute(work);
         } catch (OutOfMemoryError e) {
-            // The requests stay. The next free worker takes them, and the next task tries to start a thread again.
+            // The requests stay. The next free worker takes them, and the next call tries to start a thread again.
             stopWaking();
             onError.accept(e);
             LOG.warn("Cannot start a thread, so tasks are delayed: {}", e.toString());
