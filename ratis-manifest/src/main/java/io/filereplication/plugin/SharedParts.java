@@ -5,6 +5,7 @@ import io.filereplication.Problem;
 import io.filereplication.client.AdminClient;
 import io.filereplication.client.MemberConnections;
 import io.filereplication.client.MemberPolls;
+import io.filereplication.disk.InodeReserve;
 import io.filereplication.log.MemoryShortages;
 import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
@@ -28,6 +29,7 @@ import io.filereplication.workaround.PrivateAccess;
 import io.filereplication.workaround.StaleConnectionFix;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -76,6 +78,9 @@ final class SharedParts implements AutoCloseable {
     final WorkerFailure workerFailure = new WorkerFailure();
     /** The problems of the whole process that one of the groups has logged. */
     final Set<Problem> loggedProblems = ConcurrentHashMap.newKeySet();
+
+    /** By the device of the file system. */
+    final Map<Long, InodeReserve> inodeReserves = new ConcurrentHashMap<>();
 
     final EntryArrivals entryArrivals = new EntryArrivals();
     final NodeMetrics metrics;

@@ -199,6 +199,11 @@ public interface Disk extends AutoCloseable {
     /** Free and total space of the file system. */
     Space space() throws StorageException;
 
+    /** While this reserve is released, new partial files and new directories fail for lack of space. */
+    default InodeReserve inodes() {
+        return new InodeReserve();
+    }
+
     /** Closes the root. Afterwards, each call that would change the disk fails, also that of a writer. Idempotent. */
     @Override
     void close();

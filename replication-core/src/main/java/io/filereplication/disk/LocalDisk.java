@@ -107,6 +107,7 @@ public final class LocalDisk implements Disk {
     /** Shared by the calls that change a name, so that none of them takes effect after {@link #close} has returned. */
     private final StampedLock closing = new StampedLock();
 
+    private volatile InodeReserve inodes = new InodeReserve();
     private volatile boolean closed;
 
     private LocalDisk(
@@ -174,6 +175,33 @@ public final class LocalDisk implements Disk {
                 lock.close();
             }
         }
+    }
+
+    /** Joins the reserve of this file system until the close. {@code byDevice} must be thread-safe. */
+    public void reserveInodes(Map<Long, InodeReserve> byDevice) {
+        inodes = byDevice.computeIfAbsent(identity.device(), device -> new InodeReserve());
+        inodes.add(this);
+    }
+
+    @Override
+    public InodeReserve inodes() {
+        return inodes;
+    }
+
+    private void requireInodeFor(String name) throws StorageException {
+        if (!inodes.admits() && isFree(name)) {
+            throw new StorageException(
+                    StorageException.Kind.NO_ROOM,
+                    "Cannot create " + place(name) + ": No space left on device, which keeps its last inodes for Raft");
+        }
+    }
+
+    private StorageException creationFailed(String what, IOException cause) {
+        StorageException failure = failed(what, cause, 1);
+        if (failure.kind() == StorageException.Kind.NO_ROOM) {
+            inodes.release();
+        }
+        return failure;
     }
 
     private static FileIdentity identityOf(Path directory) throws IOException {
@@ -630,13 +658,16 @@ public final class LocalDisk implements Disk {
     public Writer write(String name) throws StorageException {
         Path path = place(name);
         requireRoot();
+        if (name.startsWith(Names.PARTIAL)) {
+            requireInodeFor(name);
+        }
         try {
             FileChannel channel = inDirectory(Names.directoryOf(name), () -> FileChannel.open(path, CREATING));
             return new LocalWriter(name, path, channel, 0);
         } catch (FileAlreadyExistsException e) {
             return writeAgain(name, path);
         } catch (IOException e) {
-            throw failed("open " + path, e, 1);
+            throw creationFailed("open " + path, e);
         }
     }
 
@@ -821,6 +852,9 @@ public final class LocalDisk implements Disk {
 
     @Override
     public void makeDirectory(String name) throws StorageException {
+        if (isPublic(name)) {
+            requireInodeFor(name);
+        }
         try {
             inDirectory(Names.directoryOf(name), () -> Files.createDirectory(place(name)));
         } catch (FileAlreadyExistsException e) {
@@ -828,7 +862,7 @@ public final class LocalDisk implements Disk {
                 throw failed("make the directory " + name, e, 0);
             }
         } catch (IOException e) {
-            throw failed("make the directory " + name, e, 1);
+            throw creationFailed("make the directory " + name, e);
         }
         if (isPublic(name)) {
             grant(place(name));
@@ -887,6 +921,7 @@ public final class LocalDisk implements Disk {
     /** Waits for the running changes of names, and releases the root. Later calls fail. Idempotent. */
     @Override
     public void close() {
+        inodes.remove(this);
         closed = true;
         closing.unlockWrite(closing.writeLock());
         lock.close();

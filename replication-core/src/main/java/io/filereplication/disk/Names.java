@@ -17,6 +17,7 @@ public final class Names {
     public static final String KEPT = OWN + "/kept";
     public static final String TRASH = OWN + "/trash";
     public static final String DIGESTS = OWN + "/digests";
+    static final String RESERVE = OWN + "/reserve";
     public static final String SNAPSHOT_FILES = OWN + "/files";
     public static final String SNAPSHOT_LISTS = OWN + "/lists";
     /** The directories that a store expects even while they are empty. */

@@ -151,6 +151,9 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
                 } else if (retry == MAX_RETRIES || !isGarbageGone || !evict(bytes, evicted)) {
                     throw giveUp(e, bytes, !isGarbageGone);
                 }
+                if (bytes == 0) {
+                    disk.inodes().restore();
+                }
             }
         }
     }
@@ -168,17 +171,37 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
     }
 
     /**
-     * Called after a switch has failed for lack of space. Creates a probe file, which triggers an eviction if the disk
-     * has run out of inodes.
+     * Called after a switch has failed for lack of space.
      */
     void afterFailedSwitch() throws StorageException {
         concatenations.discardEarly();
+        freeInodes();
+    }
+
+    /** Creates a probe file, which triggers an eviction if the disk has run out of inodes. */
+    private void freeInodes() throws StorageException {
         String probe = partials.beginCopy();
         try {
             withSpace(0, () -> disk.write(Names.inPartial(probe))).close();
         } finally {
             partials.end(probe);
             disk.delete(Names.inPartial(probe));
+        }
+    }
+
+    /** See {@link LocalFiles#probeInodes}. */
+    boolean probeInodes(boolean hasWritten) {
+        if (disk.inodes().probe(disk, hasWritten)) {
+            return true;
+        }
+        try {
+            if (trash.canFree(1)) {
+                freeInodes();
+                return true;
+            }
+            return false;
+        } catch (StorageException e) {
+            return e.kind() != StorageException.Kind.NO_ROOM;
         }
     }
 
