@@ -146,7 +146,7 @@ final class GroupParts implements AutoCloseable {
         leadership = new GroupLeadership(context, manifest, raft);
         files = newFiles(pull);
 
-        disks = new DiskProbe(settings.storageRoot(), context::running, raft.health);
+        disks = new DiskProbe(settings.storageRoot(), context::running, raft.health, store::probeInodes);
         status = newStatus(latencies, host.snapshots());
         requests = newRequests();
         upgrade = newUpgrade(settings.storageRoot());
@@ -212,6 +212,7 @@ final class GroupParts implements AutoCloseable {
                     context.scheduler(),
                     context.clock());
             opened = Store.open(disk, host, node.settings.maxPuts(), node.settings.trash());
+            disk.reserveInodes(node.inodeReserves);
             context.scheduler().executeSoon(disk::admitReadersToAll);
             return context.own(opened);
         } finally {

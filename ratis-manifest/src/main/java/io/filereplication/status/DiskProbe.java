@@ -18,6 +18,7 @@ import java.nio.file.attribute.BasicFileAttributes;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import org.apache.ratis.server.RaftServer;
@@ -48,6 +49,7 @@ public final class DiskProbe {
 
     private final Supplier<RaftServer.@Nullable Division> running;
     private final NodeHealth health;
+    private final Predicate<Boolean> probeInodes;
 
     private @Nullable Object ownKey;
     private @Nullable String id;
@@ -56,13 +58,20 @@ public final class DiskProbe {
     /** The Raft directory, while its id differs from the root's. */
     private volatile @Nullable Path toAccept;
 
+    private volatile boolean lacksInodes;
     private volatile Space space = new Space(0, 0);
 
-    public DiskProbe(Path root, Supplier<RaftServer.@Nullable Division> running, NodeHealth health) {
+    /** {@code probeInodes} is {@link io.filereplication.store.LocalFiles#probeInodes}. */
+    public DiskProbe(
+            Path root,
+            Supplier<RaftServer.@Nullable Division> running,
+            NodeHealth health,
+            Predicate<Boolean> probeInodes) {
         this.root = root;
         this.own = root.resolve(FilePath.RESERVED_SEGMENT);
         this.running = running;
         this.health = health;
+        this.probeInodes = probeInodes;
     }
 
     /** Blocks for as long as a disk hangs. */
@@ -78,6 +87,7 @@ public final class DiskProbe {
                 failure = NodeHealth.diskFails("The storage root " + root + gone, true);
                 return;
             }
+            lacksInodes = !probeInodes.test(writes);
             id = keep(own, id, UUID.randomUUID().toString(), writes);
             RaftServer.Division division = running.get();
             if (division != null && division.getRaftLog().getFlushIndex() >= 0) {
@@ -152,6 +162,10 @@ public final class DiskProbe {
 
     /** Never blocks. */
     public Optional<Problem> problem() {
+        if (lacksInodes && toAccept == null) {
+            return Optional.of(Code.DISK_FULL.problem("The disk of " + root
+                    + " has run out of inodes, so this node accepts no new file: delete some files"));
+        }
         String sentence = "The storage root " + root + " is not the one that this node had before. If its volume is"
                 + " not mounted, stop the node and mount it. Otherwise accept this root (" + Hints.ACCEPT_MANIFEST
                 + ")";

@@ -188,14 +188,7 @@ public final class ViewFollowers implements ManifestListener {
         this.recovery = node == null || timer == null
                 ? null
                 : new SpaceRecovery(
-                        node.manifest(),
-                        node.files(),
-                        node.puller(),
-                        this::stalls,
-                        barrier,
-                        timer,
-                        threads.own(),
-                        log);
+                        node.manifest(), node.files(), node.puller(), this::stalls, barrier, timer, threads.own(), log);
     }
 
     /** See {@link io.filereplication.FileReplication#follow}. */

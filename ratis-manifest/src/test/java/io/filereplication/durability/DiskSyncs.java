@@ -97,7 +97,8 @@ final class DiskSyncs {
     public static void theIdOfAStorageRootIsDurable(Trace trace) throws Exception {
         Files.createDirectory(trace.directory().resolve(FilePath.RESERVED_SEGMENT));
         NodeHealth health = new NodeHealth(() -> true, () -> Duration.ZERO, () -> 0);
-        trace.of(new DiskProbe(trace.directory(), () -> null, health)::probe).is("""
+        trace.of(new DiskProbe(trace.directory(), () -> null, health, hasWritten -> true)::probe)
+                .is("""
                 create .filereplication/root-id
                 write .filereplication/root-id
                 fdatasync .filereplication/root-id

@@ -54,7 +54,7 @@ final class DiskProbeTest {
     private Optional<Code> start() throws IOException {
         Files.createDirectories(root.resolve(FilePath.RESERVED_SEGMENT));
         health = new NodeHealth(() -> true, () -> Duration.ZERO, () -> 0);
-        probe = new DiskProbe(root, () -> ratis(RaftServer.Division.class), health);
+        probe = new DiskProbe(root, () -> ratis(RaftServer.Division.class), health, hasWritten -> true);
         probe.probe();
         return probe.problem().map(Problem::code);
     }

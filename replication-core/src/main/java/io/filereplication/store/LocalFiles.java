@@ -45,6 +45,14 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
     /** Returns true while a put, copy or registration on this node has not ended. Never blocks. */
     boolean isPutting();
 
+    /**
+     * Returns false if the disk lacks inodes for its {@link io.filereplication.disk.InodeReserve}, although the trash
+     * has given way. Checks a complete reserve only if the node {@code hasWritten} since the last call.
+     */
+    default boolean probeInodes(boolean hasWritten) {
+        return true;
+    }
+
     /** A number that changes with each switch, also across restarts. From memory. */
     long lastSwitch();
 
