@@ -8,8 +8,8 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Controls {@code faults.c}, which the campaign's profile preloads into this JVM and its children. Closing an instance
- * repairs its disks.
+ * Controls {@code faults.c}, which the campaign's profile or {@link FullDisksIT} has preloaded into this JVM. Closing
+ * an instance repairs its disks.
  */
 final class FaultLibrary implements AutoCloseable {
     private final List<Path> markers = new ArrayList<>();
@@ -30,6 +30,11 @@ final class FaultLibrary implements AutoCloseable {
 
     void makeReadOnly(Path directory) throws IOException {
         mark(directory, "read-only");
+    }
+
+    /** Each write and each fsync fails with EIO. Files can still be created, renamed and deleted. */
+    void failWrites(Path directory) throws IOException {
+        mark(directory, "io-error");
     }
 
     /** Delays each write and each fsync. */
@@ -55,5 +60,6 @@ final class FaultLibrary implements AutoCloseable {
         for (Path marker : markers) {
             Files.delete(marker);
         }
+        markers.clear();
     }
 }

@@ -15,8 +15,8 @@
 
 #define MAX_DESCRIPTORS 8192
 
-// A directory below "campaign" is sick while the symbolic link DIRECTORY.fault exists. Its target is "hangs", "read-only", or a delay in
-// milliseconds. Returns the first byte of the target for the directory that contains path, or 0.
+// A directory below "campaign" is sick while the symbolic link DIRECTORY.fault exists. Its target is "hangs", "read-only", "io-error",
+// or a delay in milliseconds. Returns the first byte of the target for the directory that contains path, or 0.
 static char fault_of(const char *path, char fault[16]) {
   const char *top = strstr(path, "/campaign/");
   for (const char *end = top ? strchr(top + 10, '/') : NULL; end; end = strchr(end + 1, '/')) {
@@ -32,14 +32,15 @@ static char fault_of(const char *path, char fault[16]) {
 }
 
 // Blocks as long as the disk would. Returns false if the call must fail. As on a real disk, no signal ends a hang.
-static int may_change(const char *path, int is_delayed) {
+static int may_change(const char *path, int is_write) {
   int before = errno;
   char fault[16];
   char kind;
   while ((kind = fault_of(path, fault)) == 'h') usleep(100000);
-  if (kind && kind != 'r' && is_delayed) usleep(1000 * atoi(fault));
-  errno = kind == 'r' ? EROFS : before;
-  return kind != 'r';
+  if (kind && is_write) usleep(1000 * atoi(fault));
+  int error = kind == 'r' ? EROFS : kind == 'i' && is_write ? EIO : 0;
+  errno = error ? error : before;
+  return !error;
 }
 
 static int may_write(int descriptor) {

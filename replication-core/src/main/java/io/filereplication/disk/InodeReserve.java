@@ -89,8 +89,8 @@ public final class InodeReserve {
     }
 
     /**
-     * The periodic check of one root. Returns false if the reserve is released. Only the first root tries to restore it,
-     * because each futile attempt takes all free inodes for a moment.
+     * The periodic check of one root. Returns false if the reserve is released. Only the first root tries to restore
+     * it, because each futile attempt takes all free inodes for a moment.
      *
      * @param hasWritten true if the node may have used inodes since the last probe. An idle node writes nothing
      */
@@ -103,7 +103,9 @@ public final class InodeReserve {
         return !isReleased;
     }
 
-    /** Creates the missing files and checks the margin. Releases the reserve if the disk has too few inodes for that. */
+    /**
+     * Creates the missing files and checks the margin. Releases the reserve if the disk has too few inodes for that.
+     */
     public void restore() {
         locked(() -> {
             try {

@@ -170,9 +170,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         }
     }
 
-    /**
-     * Called after a switch has failed for lack of space.
-     */
+    /** Called after a switch has failed for lack of space. */
     void afterFailedSwitch() throws StorageException {
         concatenations.discardEarly();
         freeInodes();

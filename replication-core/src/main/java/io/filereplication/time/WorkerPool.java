@@ -138,8 +138,8 @@ public final class WorkerPool {
     }
 
     /**
-     * Wakes or starts a worker if tasks are waiting for one. Each new task does that too. Call this regularly for a pool
-     * whose users send no further task until the last one has run, because its thread may have failed to start.
+     * Wakes or starts a worker if tasks are waiting for one. Each new task does that too. Call this regularly for a
+     * pool whose users send no further task until the last one has run, because its thread may have failed to start.
      */
     public void wakeWorker() {
         synchronized (this) {

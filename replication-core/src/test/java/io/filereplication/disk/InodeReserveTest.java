@@ -75,8 +75,7 @@ class InodeReserveTest {
 
         assertThat(first.list(Names.RESERVE)).isEmpty();
         for (LocalDisk disk : new LocalDisk[] {first, second}) {
-            assertThatThrownBy(() -> disk.write(Names.inPartial("put-2")))
-                    .matches(InodeReserveTest::isLackOfSpace);
+            assertThatThrownBy(() -> disk.write(Names.inPartial("put-2"))).matches(InodeReserveTest::isLackOfSpace);
             assertThatThrownBy(() -> disk.makeDirectory("new")).matches(InodeReserveTest::isLackOfSpace);
         }
         second.write(PARTIAL).close();
