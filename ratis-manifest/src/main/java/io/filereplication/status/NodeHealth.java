@@ -192,6 +192,7 @@ public final class NodeHealth {
     /** Records the problem while Ratis cannot store its term, or null if it can. */
     public synchronized void updateTerm(@Nullable Problem unstored) {
         unstoredTerm = unstored;
+        needsProbe |= unstored != null; // The probe releases the reserve of inodes.
     }
 
     /** The problem while the term does not fit on the disk. Unlike a {@link #diskProblem}, it leaves the node fit. */
