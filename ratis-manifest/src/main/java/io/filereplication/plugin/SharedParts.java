@@ -5,6 +5,7 @@ import io.filereplication.Problem;
 import io.filereplication.client.AdminClient;
 import io.filereplication.client.MemberConnections;
 import io.filereplication.client.MemberPolls;
+import io.filereplication.disk.InodeReserve;
 import io.filereplication.log.MemoryShortages;
 import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
@@ -30,6 +31,7 @@ import io.filereplication.workaround.PrivateAccess;
 import io.filereplication.workaround.StaleConnectionFix;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -78,6 +80,9 @@ final class SharedParts implements AutoCloseable {
     final WorkerFailure workerFailure = new WorkerFailure();
     /** The problems of the whole process that one of the groups has logged. */
     final Set<Problem> loggedProblems = ConcurrentHashMap.newKeySet();
+
+    /** By the device of the file system. */
+    final Map<Long, InodeReserve> inodeReserves = new ConcurrentHashMap<>();
 
     final EntryArrivals entryArrivals = new EntryArrivals();
     final NodeMetrics metrics;
@@ -193,11 +198,12 @@ final class SharedParts implements AutoCloseable {
 
     /**
      * Checks the secrets regularly, so that even an idle node takes and logs each step of a rotation. Also closes
-     * unused connections.
+     * unused connections, and starts the callbacks that have lacked a thread. This task always keeps its own thread.
      */
     private void watchSecrets() {
         try {
             secretsThread.sleep(SECRETS_INTERVAL);
+            applicationThreads.wakeWorker();
             secrets.look();
             SecretTls tls = SecretTls.in(parameters);
             if (tls != null) {
