@@ -35,13 +35,6 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
     /** Checks on the disk if there is a file at {@code path}, with any content. */
     boolean exists(FilePath path) throws StorageException;
 
-    /**
-     * Like {@link #isPublished}, but also true for a copy that awaits its verification or cannot be read. From memory.
-     */
-    default boolean mayBePublished(FileEntry entry) {
-        return isPublished(entry);
-    }
-
     /** Returns true while a put, copy or registration on this node has not ended. Never blocks. */
     boolean isPutting();
 

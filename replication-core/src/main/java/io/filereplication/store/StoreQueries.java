@@ -21,6 +21,13 @@ public interface StoreQueries {
     boolean isPublished(FileEntry entry);
 
     /**
+     * Like {@link #isPublished}, but also true for a copy that awaits its verification or cannot be read. From memory.
+     */
+    default boolean mayBePublished(FileEntry entry) {
+        return isPublished(entry);
+    }
+
+    /**
      * Returns at most {@code limit} published files after the path {@code after}, in path order. Null starts at the
      * first file. From memory.
      */
