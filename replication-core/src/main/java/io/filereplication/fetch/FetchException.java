@@ -1,9 +1,10 @@
 package io.filereplication.fetch;
 
+import io.filereplication.Internal;
 import java.util.Locale;
 
 /** A fetch failed. The kind says why, and so what to do next. The message names the peer, the file and the reason. */
-public sealed class FetchException extends Exception permits SilentPeerException {
+public sealed class FetchException extends Exception permits SilentPeerException, FetchException.UnconfirmedDenial {
     private static final long serialVersionUID = 1L;
 
     /**
@@ -48,5 +49,19 @@ public sealed class FetchException extends Exception permits SilentPeerException
 
     public final Kind kind() {
         return kind;
+    }
+
+    /** Returns true if the peer lacks the file on a storage root that may not be its own. */
+    @Internal
+    public final boolean isUnconfirmedDenial() {
+        return this instanceof UnconfirmedDenial;
+    }
+
+    static final class UnconfirmedDenial extends FetchException {
+        private static final long serialVersionUID = 1L;
+
+        UnconfirmedDenial(String message) {
+            super(Kind.FILE_NOT_ON_PEER, message);
+        }
     }
 }

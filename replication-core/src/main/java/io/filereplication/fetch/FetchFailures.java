@@ -22,6 +22,7 @@ final class FetchFailures {
         String message = peer + " refused " + what + ": " + code;
         return switch (code) {
             case FILE_NOT_HERE -> new FetchException(FetchException.Kind.FILE_NOT_ON_PEER, message);
+            case NOT_ON_UNCONFIRMED_ROOT -> new FetchException.UnconfirmedDenial(message);
             case BUSY -> new FetchException(FetchException.Kind.BUSY, message);
             case BAD_OFFSET -> new FetchException(FetchException.Kind.BAD_OFFSET, message);
             case VERSION -> new FetchException(FetchException.Kind.UNSUPPORTED_VERSION, message);

@@ -27,6 +27,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -65,6 +66,8 @@ final class FileSender {
     private final ServeCounters counters;
     /** The copies that peers reported as bad during the last minute, with the time of the first report. */
     private final Map<Copy, Long> reported = new HashMap<>();
+    /** See {@link FileServer#confirmRootBy}. */
+    volatile BooleanSupplier isRootConfirmed = () -> true;
 
     /**
      * Creates a sender of {@code files}.
@@ -95,6 +98,9 @@ final class FileSender {
             RefusalCode refusal = item instanceof RequestedItem.Unacceptable unacceptable
                     ? unacceptable.code()
                     : sendItem(peer, i, (WantedRange) item, response);
+            if (refusal == RefusalCode.FILE_NOT_HERE && !isRootConfirmed.getAsBoolean()) {
+                refusal = RefusalCode.NOT_ON_UNCONFIRMED_ROOT;
+            }
             if (refusal != null) {
                 counters.rejected(peer, refusal);
                 response.refusal(i, refusal);

@@ -32,6 +32,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
+import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import java.util.function.ToIntBiFunction;
 import java.util.random.RandomGenerator;
@@ -167,6 +168,11 @@ public final class FileServer implements AutoCloseable {
         } finally {
             channels.remove(channel);
         }
+    }
+
+    /** While {@code isConfirmed} is false, each denial says that the storage root may be the wrong one. */
+    public void confirmRootBy(BooleanSupplier isConfirmed) {
+        sender.isRootConfirmed = isConfirmed;
     }
 
     private boolean dispatch(ByteBuffer request, WatchedChannel out) throws IOException {

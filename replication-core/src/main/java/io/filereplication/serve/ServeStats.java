@@ -67,7 +67,8 @@ public record ServeStats(
      * <pre>{@code
      * paused, transfers, sessions_proven, sessions_unproven, requests, files, bytes, waits, stalled_readers, hellos,
      * unanswered, unserved, refused, refused_file_not_here, refused_busy, refused_bad_offset, refused_version,
-     * refused_not_member, refused_invalid_path, refused_malformed, auth_failure, auth_failure_malformed,
+     * refused_not_member, refused_invalid_path, refused_malformed, refused_not_on_unconfirmed_root,
+     * auth_failure, auth_failure_malformed,
      * auth_failure_unknown_key, auth_failure_hello_tag, auth_failure_repeated_hello, auth_failure_unknown_session,
      * auth_failure_withdrawn_secret, auth_failure_request_tag, auth_failure_repeated_counter
      * }</pre>

@@ -14,7 +14,7 @@ public final class Protocol {
     /** Lowest and highest version that this build supports. */
     public static final int MIN_VERSION = 1;
 
-    public static final int MAX_VERSION = 3;
+    public static final int MAX_VERSION = 4;
     /** Chunk size in bytes, the maximum data of one frame. */
     public static final int CHUNK_BYTES = PrefixDigests.CHUNK_BYTES;
     /** Maximum number of files in one request. */

@@ -23,7 +23,12 @@ public enum RefusalCode {
     /** The path breaks a rule. */
     INVALID_PATH(6),
     /** The request is malformed. */
-    MALFORMED(7);
+    MALFORMED(7),
+    /**
+     * Like {@link #FILE_NOT_HERE}, from a node whose storage root is not confirmed. The file may be on a volume that is
+     * not mounted.
+     */
+    NOT_ON_UNCONFIRMED_ROOT(8);
 
     private static final RefusalCode[] CODES = values();
 
@@ -35,6 +40,11 @@ public enum RefusalCode {
 
     int number() {
         return number;
+    }
+
+    /** Returns the code that a peer with this version of the protocol understands. */
+    RefusalCode inVersion(int version) {
+        return this == NOT_ON_UNCONFIRMED_ROOT && version < 4 ? FILE_NOT_HERE : this;
     }
 
     /** Returns the code with this number, or null if this build does not know it. */

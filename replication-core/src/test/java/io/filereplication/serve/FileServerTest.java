@@ -213,6 +213,16 @@ class FileServerTest {
     }
 
     @Test
+    void aDenialSaysThatTheRootIsNotConfirmed() throws Exception {
+        WantedRange missing = WantedRange.of(SampleFiles.entry("missing", 6, SERVER, new byte[10]), 0, 10);
+        node.server().confirmRootBy(() -> false);
+        assertRejected(RefusalCode.NOT_ON_UNCONFIRMED_ROOT, missing);
+
+        node.server().confirmRootBy(() -> true);
+        assertRejected(RefusalCode.FILE_NOT_HERE, missing);
+    }
+
+    @Test
     void aFileThatCannotBeOpenedIsNotDenied() throws Exception {
         try (WatchedStore store =
                 new WatchedStore(new MemoryDisk(), node.manifest, any -> true, scheduler, () -> Instant.EPOCH)) {

@@ -22,7 +22,7 @@ import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 
 /**
- * The bytes of protocol version 1, and the fields that versions 2 and 3 add. If this test fails, the protocol has
+ * The bytes of protocol version 1, and the fields that versions 2 to 4 add. If this test fails, the protocol has
  * changed, and other builds refuse the messages.
  */
 class GoldenBytesTest {
@@ -57,9 +57,9 @@ class GoldenBytesTest {
         byte[] answer = HelloResponse.write(
                 hello(), SERVER_NONCE, new SessionId(5, 6), 1, SCHEDULE.helloResponseKey(CLIENT_NONCE, SERVER_NONCE));
         assertThat(hex(ByteBuffer.wrap(answer)))
-                .isEqualTo("46524550" + "01" + "02" + "01" + "03" + "50".repeat(32) + "0000000000000005"
+                .isEqualTo("46524550" + "01" + "02" + "01" + "04" + "50".repeat(32) + "0000000000000005"
                         + "0000000000000006" + "01"
-                        + "e88d0a8f7c7d9ad2790da9361839ae5415735a93342fec1b834bf4a672c201f7");
+                        + "d63c9bc6bdbce80101fa98f4d6506e1490d8275459f84009c677243a22919970");
     }
 
     /** Returns the ninth request of a session, because its counter is 9. */
@@ -124,6 +124,16 @@ class GoldenBytesTest {
                 .isInstanceOf(WireException.class);
         assertThat(Wired.session(2, new SessionId(5, 6), Wired.keys(10)).inlineCapacity(files))
                 .isZero();
+    }
+
+    @Test
+    void onlyVersion4SaysThatADenialComesFromAnUnconfirmedRoot() {
+        assertThat(RefusalCode.NOT_ON_UNCONFIRMED_ROOT.inVersion(4).number()).isEqualTo(8);
+        assertThat(RefusalCode.NOT_ON_UNCONFIRMED_ROOT.inVersion(3)).isEqualTo(RefusalCode.FILE_NOT_HERE);
+
+        ByteBuffer ofVersion1 = ByteBuffer.allocate(Protocol.REFUSAL_BYTES);
+        Wired.sealer(9).refusal(ofVersion1, 0, RefusalCode.NOT_ON_UNCONFIRMED_ROOT);
+        assertThat(ofVersion1.getShort(Protocol.RESPONSE_HEADER_BYTES)).isEqualTo((short) 1);
     }
 
     @Test
