@@ -114,7 +114,7 @@ record Job(Purpose purpose, List<Item> items) {
      * @param reason for logs and the status
      * @param startsAt the peer to try first next time, if the verdict is {@link Verdict#OTHER_PEER}; otherwise null
      * @param promise the response to a hold request, if the worker has promised the file
-     * @param lostAmong the members, if this attempt has found that none of them has the file; otherwise empty
+     * @param denials null unless this attempt has found that no member has the file
      */
     record Result(
             Item item,
@@ -123,13 +123,13 @@ record Job(Purpose purpose, List<Item> items) {
             Findings findings,
             @Nullable NodeId startsAt,
             @Nullable HoldAnswer promise,
-            Set<NodeId> lostAmong) {
+            LostFiles.@Nullable Denials denials) {
         Result(Item item, Verdict verdict, String reason) {
-            this(item, verdict, reason, item.findings(), null, null, Set.of());
+            this(item, verdict, reason, item.findings(), null, null, null);
         }
 
         Result withPromise(@Nullable HoldAnswer response) {
-            return new Result(item, verdict, reason, findings, startsAt, response, lostAmong);
+            return new Result(item, verdict, reason, findings, startsAt, response, denials);
         }
     }
 }

@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -16,6 +17,9 @@ import org.jspecify.annotations.Nullable;
  * with the first reply that is no denial, with a put or a delete of the path, and when the members change. Silence does
  * not end it, but an election does, because each new leader writes the members into the log.
  *
+ * <p>A verdict remembers the members that have denied the file on a storage root that was not confirmed. Such a member
+ * may stop, or return with its volume, long before the next attempt, so its own status cannot tell that.
+ *
  * <p>The manifest's entries bound the memory. Only the {@link Owner} uses this class, except for {@link #isEmpty}.
  */
 final class LostFiles {
@@ -23,7 +27,13 @@ final class LostFiles {
     /** The members under which all verdicts were reached. */
     private Set<NodeId> members = Set.of();
 
+    /** The paths that each member has denied on an unconfirmed root. No set is empty. */
+    private final Map<NodeId, Set<FilePath>> unconfirmed = new HashMap<>();
+
     private volatile boolean isEmpty = true;
+
+    /** The {@code members} of one attempt, of which none has the file, and those whose roots were not confirmed. */
+    record Denials(Set<NodeId> members, Set<NodeId> unconfirmed) {}
 
     boolean isEmpty() {
         return isEmpty;
@@ -40,15 +50,33 @@ final class LostFiles {
     }
 
     /** Records a verdict. Call {@link #clear} first, unless the earlier verdicts {@linkplain #holdsFor hold} too. */
-    void add(FileEntry registered, Set<NodeId> deniers) {
+    void add(FileEntry registered, Denials denials) {
+        forgetUnconfirmed(registered.path());
+        for (NodeId member : denials.unconfirmed()) {
+            unconfirmed.computeIfAbsent(member, first -> new HashSet<>()).add(registered.path());
+        }
         entries.put(registered.path(), registered);
-        members = deniers;
+        members = denials.members();
         isEmpty = false;
+    }
+
+    /** The members on whose unconfirmed roots a verdict rests. */
+    Set<NodeId> unconfirmedRoots() {
+        return unconfirmed.keySet();
+    }
+
+    boolean restsOnUnconfirmedRoot(FilePath path) {
+        return unconfirmed.values().stream().anyMatch(paths -> paths.contains(path));
+    }
+
+    private void forgetUnconfirmed(FilePath path) {
+        unconfirmed.values().removeIf(paths -> paths.remove(path) && paths.isEmpty());
     }
 
     void remove(FileEntry entry) {
         if (contains(entry)) {
             entries.remove(entry.path());
+            forgetUnconfirmed(entry.path());
             isEmpty = entries.isEmpty();
         }
     }
@@ -68,6 +96,7 @@ final class LostFiles {
 
     void clear() {
         entries = new HashMap<>();
+        unconfirmed.clear();
         isEmpty = true;
     }
 }

@@ -60,6 +60,8 @@ final class PullAttempt {
     private List<NodeId> peers;
     /** The failure of each peer that was tried. */
     private final Map<NodeId, FetchException.Kind> peerFailures = new LinkedHashMap<>();
+    /** The peers that have denied the file while their storage roots were not confirmed. */
+    private final Set<NodeId> unconfirmed = new HashSet<>();
 
     // The next four fields are passed on to the next attempt, as Job.Findings.
     private final Set<NodeId> sentBadBytes;
@@ -370,6 +372,9 @@ final class PullAttempt {
         if (outcome instanceof FetchOutcome.Failed failure) {
             FetchException why = failure.reason();
             LOG.debug("{}: {} did not send it: {}", entry.version(), peer, why.getMessage());
+            if (why.isUnconfirmedDenial()) {
+                unconfirmed.add(peer);
+            }
             if (route instanceof Route.Relayed relayed
                     && !isStopped()
                     && staysOnRoute(relayed, peer, failure, hasBetterSource)) {
@@ -537,9 +542,11 @@ final class PullAttempt {
                 && others(membersAtStart)
                         .allMatch(peer -> peerFailures.get(peer) == FetchException.Kind.FILE_NOT_ON_PEER)
                 && membersAtStart.equals(members.get());
-        Set<NodeId> lostAmong = isLost ? membersAtStart : Set.of();
+        var denials = isLost && !membersAtStart.isEmpty()
+                ? new LostFiles.Denials(membersAtStart, Set.copyOf(unconfirmed))
+                : null;
         return new Job.Result(
-                item, Objects.requireNonNull(verdict, "not ended"), reason, findings, null, null, lostAmong);
+                item, Objects.requireNonNull(verdict, "not ended"), reason, findings, null, null, denials);
     }
 
     private Stream<NodeId> others(Set<NodeId> members) {

@@ -131,7 +131,7 @@ final class PullWorker {
                         item.findings(),
                         attempt.peer(),
                         null,
-                        Set.of()));
+                        null));
             }
         }
         report(List.copyOf(others));

@@ -178,6 +178,24 @@ class ExcludedCopiesTest {
         assertNothingIsMissing();
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void anUnreadableCopyIsReportedOnlyUntilItIsDeleted(boolean isByHand) {
+        node.files.disk.moveToAnotherDisk();
+        node.files.disk.failReads(PATH.value()::equals);
+        scan();
+        assertThat(node.puller.unreadableCopy()).contains(PATH);
+
+        if (isByHand) {
+            node.files.disk.remove(PATH);
+        } else {
+            node.manifest.delete(PATH);
+        }
+        scan();
+
+        assertThat(node.puller.unreadableCopy()).isEmpty();
+    }
+
     @Test
     void anUnreadableCopyStaysAndIsServedOnceItCanBeRead() throws Exception {
         node.files.disk.moveToAnotherDisk();
@@ -187,10 +205,12 @@ class ExcludedCopiesTest {
         assertThat(counts(excluded)).isFalse();
         assertThat(node.files.files().mayBePublished(excluded)).isTrue();
         assertNothingIsMissing();
+        assertThat(node.puller.unreadableCopy()).contains(PATH);
 
         node.files.disk.failReads(name -> false);
         scan();
 
+        assertThat(node.puller.unreadableCopy()).isEmpty();
         node.assertHere(excluded);
         assertThat(open(excluded)).isInstanceOf(Opening.Opened.class);
     }
