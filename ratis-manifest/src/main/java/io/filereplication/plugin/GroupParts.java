@@ -147,6 +147,7 @@ final class GroupParts implements AutoCloseable {
         files = newFiles(pull);
 
         disks = new DiskProbe(settings.storageRoot(), context::running, raft.health);
+        files.fileServer.confirmRootBy(disks::isRootConfirmed);
         status = newStatus(latencies, host.snapshots());
         requests = newRequests();
         upgrade = newUpgrade(settings.storageRoot());

@@ -3,6 +3,7 @@ package io.filereplication.status;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import io.filereplication.FilePath;
+import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.disk.Disk.Space;
@@ -56,6 +57,7 @@ public final class DiskProbe {
     /** The Raft directory, while its id differs from the root's. */
     private volatile @Nullable Path toAccept;
 
+    private volatile boolean isRootConfirmed;
     private volatile Space space = new Space(0, 0);
 
     public DiskProbe(Path root, Supplier<RaftServer.@Nullable Division> running, NodeHealth health) {
@@ -74,17 +76,24 @@ public final class DiskProbe {
             health.probing(root);
             space = new Space(root.toFile().getUsableSpace(), root.toFile().getTotalSpace());
             if (isRootGone()) {
+                isRootConfirmed = false;
                 String gone = " has vanished or was exchanged: mount its volume, and restart this node";
                 failure = NodeHealth.diskFails("The storage root " + root + gone, true);
                 return;
             }
-            id = keep(own, id, UUID.randomUUID().toString(), writes);
             RaftServer.Division division = running.get();
+            if (division != null && !isRootConfirmed && toAccept == null) {
+                isRootConfirmed = haveSameRootId(root, directoryOf(division)); // even if the writes below fail
+            }
+            id = keep(own, id, UUID.randomUUID().toString(), writes);
             if (division != null && division.getRaftLog().getFlushIndex() >= 0) {
-                directory = division.getRaftStorage().getStorageDir().getRoot().toPath();
+                directory = directoryOf(division);
                 health.probing(directory);
                 expectedId = keep(directory, expectedId, id, writes);
                 toAccept = id.equals(expectedId) ? null : directory;
+            }
+            if (division != null) {
+                isRootConfirmed = toAccept == null; // an empty log will adopt this root
             }
         } catch (IOException e) {
             String reason = Reasons.of(e);
@@ -96,6 +105,10 @@ public final class DiskProbe {
         } finally {
             health.probed(failure);
         }
+    }
+
+    private static Path directoryOf(RaftServer.Division division) {
+        return division.getRaftStorage().getStorageDir().getRoot().toPath();
     }
 
     private boolean isRootGone() throws IOException {
@@ -142,7 +155,21 @@ public final class DiskProbe {
         if (raft != null && id != null) {
             expectedId = keep(raft, id, id, true);
             toAccept = null;
+            isRootConfirmed = true;
         }
+    }
+
+    /** Returns true once a probe has found that the root belongs to the Raft directory. Never blocks. */
+    public boolean isRootConfirmed() {
+        return isRootConfirmed;
+    }
+
+    /**
+     * The name of a statistic that exists while the root of {@code member} is in doubt: in its own status, and in that
+     * of each node that calls a file lost after a denial from that root.
+     */
+    public static String unconfirmedRootOf(NodeId member) {
+        return "unconfirmed_root." + member;
     }
 
     /** The space on the disk of the files at the last probe, so that a status request needs no I/O. */

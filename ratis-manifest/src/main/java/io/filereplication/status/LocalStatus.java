@@ -8,6 +8,7 @@ import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.disk.Disk.Space;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Hints;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.StoppedBefore;
 import io.filereplication.pull.PullNumber;
@@ -28,6 +29,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -55,6 +59,7 @@ public record LocalStatus(
         boolean hasFilter,
         LocalFiles files,
         Supplier<Space> space,
+        BooleanSupplier isRootConfirmed,
         Supplier<List<Problem>> otherProblems,
         NodeHealth health,
         Ticker time,
@@ -96,11 +101,13 @@ public record LocalStatus(
 
     public NodeStatus node() {
         RaftServer.Division division = served.get();
-        PullerStats stats = puller.stats();
+        Set<NodeId> unconfirmed = new TreeSet<>(isRootConfirmed.getAsBoolean() ? Set.of() : Set.of(self));
+        PullerStats stats = puller.stats(unconfirmed::add);
         RaftPeerId leader = division == null ? null : division.getInfo().getLeaderId();
         List<Problem> problems = problems();
         Map<String, Long> statistics = new LinkedHashMap<>(stats.toMap());
         statistics.putAll(health.statistics());
+        unconfirmed.forEach(member -> statistics.put(DiskProbe.unconfirmedRootOf(member), 1L));
         return new NodeStatus(
                 self,
                 role(division),
@@ -208,6 +215,7 @@ public record LocalStatus(
         if (stats.get(PullNumber.PAUSED) > 0) {
             problems.add(Code.PULLING_PAUSED.problem("Pulling is paused"));
         }
+        puller.unreadableCopy().map(LocalStatus::unreadableCopy).ifPresent(problems::add);
         Optional<RaftHealth.Problem> ofRaft = raft.problem();
         if (ofRaft.isPresent()) {
             problems.add(ofRaft.get().details());
@@ -222,6 +230,12 @@ public record LocalStatus(
     /** The problem of {@code files} that find no space, such as "3 missing files". */
     public static Problem diskFull(String files) {
         return Code.DISK_FULL.problem(files + " do not fit on this disk: free some space");
+    }
+
+    private static Problem unreadableCopy(FilePath path) {
+        return Code.PATH_BLOCKED.problem("This node cannot read its copy of " + path
+                + ", which its filter excludes, so the copy may be the last one. Make it readable and start a scan "
+                + Hints.CATCH_UP + ", or delete the file");
     }
 
     private Optional<Problem> displaced() {

@@ -90,11 +90,13 @@ final class DiskProbeTest {
 
         assertThat(start()).contains(Code.ROOT_REPLACED);
         assertThat(run(1)).as("the node stays ready").isEmpty();
+        assertThat(probe.isRootConfirmed()).isFalse();
         assertThat(start()).contains(Code.ROOT_REPLACED);
 
         Files.move(root, directory.resolve("below"));
         Files.move(volume, root);
         assertThat(start()).isEmpty();
+        assertThat(probe.isRootConfirmed()).isTrue();
     }
 
     @Test
@@ -105,7 +107,17 @@ final class DiskProbeTest {
         probe.acceptRoot();
 
         assertThat(probe.problem()).isEmpty();
+        assertThat(probe.isRootConfirmed()).isTrue();
         assertThat(start()).isEmpty();
+    }
+
+    @Test
+    void noRootIsConfirmedBeforeTheRaftDirectoryIsOpen() {
+        probe = new DiskProbe(root, () -> null, health);
+
+        probe.probe();
+
+        assertThat(probe.isRootConfirmed()).isFalse();
     }
 
     /** For example after an upgrade, or under a new id. */
@@ -122,6 +134,7 @@ final class DiskProbeTest {
         Files.move(root, directory.resolve("volume"));
         assertThat(run(0).orElseThrow().sentence()).contains("has vanished");
         assertThat(root).doesNotExist();
+        assertThat(probe.isRootConfirmed()).isFalse();
 
         Files.createDirectories(root.resolve(FilePath.RESERVED_SEGMENT));
 
