@@ -11,6 +11,8 @@ public final class Hints {
     public static final String ADD_MEMBER = "(changeMembers().add)";
     public static final String REMOVE_MEMBER = "(changeMembers().remove)";
     public static final String FORCE_REMOVAL = "(changeMembers().force().remove)";
+    public static final String FORCE = "(changeMembers().force())";
+    public static final String MORE_TIME = "(a longer timeout)";
     public static final String CHANGE_MEMBERS = "(changeMembers)";
     public static final String RECOVER_MEMBER = "recover a member that has its log";
     public static final String CATCH_UP = "(runCatchUp)";

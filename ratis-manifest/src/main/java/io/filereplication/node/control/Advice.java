@@ -30,6 +30,8 @@ public final class Advice {
                 .replace(Hints.ADD_MEMBER, "('fr member add')")
                 .replace(Hints.REMOVE_MEMBER, "('fr member remove')")
                 .replace(Hints.FORCE_REMOVAL, "('fr member remove --force')")
+                .replace(Hints.FORCE, "(--force)")
+                .replace(Hints.MORE_TIME, "(--wait)")
                 .replace(Hints.CHANGE_MEMBERS, "('fr member add' or 'fr member remove')")
                 .replace(Hints.RECOVER_MEMBER, Hints.RECOVER_MEMBER + " ('fr member recover')")
                 .replace(Hints.CATCH_UP, "('fr catch-up')")
@@ -51,7 +53,6 @@ public final class Advice {
             case LOG_DAMAGED -> newId + ". To recover this node, use 'fr member recover'";
             case LOG_ROLLED_BACK -> ". If the quorum is lost, use 'fr member recover'";
             case RECOVERY_INTERRUPTED -> ". To recover it again, repeat the command with --force";
-            case COPIES_MISSING -> ". Allow more time with --wait, or force the change with --force";
             default -> "";
         };
     }

@@ -24,7 +24,7 @@ class AdviceTest {
     void eachHintGetsACommand(Field hint) throws Exception {
         Problem problem = Code.NOT_A_MEMBER.problem("Do this " + hint.get(null));
 
-        assertThat(Advice.added(problem).sentence()).containsPattern("'fr [a-z]|--join");
+        assertThat(Advice.added(problem).sentence()).containsPattern("'fr [a-z]|--join|--force|--wait");
     }
 
     /** These are copies on purpose: members of earlier releases send them, even after a hint has been reworded. */
