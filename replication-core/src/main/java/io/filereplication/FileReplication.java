@@ -340,7 +340,8 @@ public interface FileReplication {
     CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout);
 
     /**
-     * Completes when {@code copies} voters hold the file durably. They may not have published it yet. Fails with
+     * Completes when {@code copies} voters hold the file durably. They may not have published it yet. If this node is a
+     * voter that wants the file, the call can also wait for its copy. Fails with
      * {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with {@link TooFewCopiesException} if
      * too few voters want the file. A node that is closed or has left the group fails it with
      * {@link ChangeRefusedException}. After any failure, the earlier put stands. If the file is deleted or replaced,

@@ -12,6 +12,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FileToHold;
 import io.filereplication.FollowedViews;
+import io.filereplication.HoldAnswer;
 import io.filereplication.Lsn;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
@@ -286,10 +287,10 @@ public final class LocalFileReplication extends Writes {
     @Override
     public CompletableFuture<FileEntry> awaitCopies(FileEntry entry, int copies, Duration timeout) {
         Objects.requireNonNull(timeout, "timeout");
-        boolean isHere = node.puller().wants(entry) && (store.isPublished(entry) || store.isPublishable(entry));
         FileToHold file = new FileToHold(entry.path(), entry.sha256(), entry.sizeBytes(), entry.attributes());
-        CompletableFuture<Long> held =
-                node.writeQuorum().holdUntilCancelled(file.trusting(), copies, isHere, () -> !isGone(entry));
+        HoldAnswer ifMissing = isGone(entry) ? HoldAnswer.NOT_WANTED : HoldAnswer.BUSY;
+        CompletableFuture<Long> held = node.writeQuorum()
+                .holdUntilCancelled(file.trusting(), copies, () -> ownCopy(entry, ifMissing), () -> !isGone(entry));
         trackWait(held, held::completeExceptionally);
         CompletableFuture<Long> explained = new CompletableFuture<>();
         var unused = node.scheduler()
@@ -299,6 +300,14 @@ public final class LocalFileReplication extends Writes {
                         : explained.completeExceptionally(ofWait(entry, failure)));
         unused = explained.handle((round, failure) -> held.cancel(false));
         return node.callbacks().handOver(explained, round -> entry);
+    }
+
+    private HoldAnswer ownCopy(FileEntry entry, HoldAnswer ifMissing) {
+        if (!node.puller().wants(entry)) {
+            return HoldAnswer.NOT_WANTED;
+        }
+        boolean isHere = store.isPublished(entry) || store.isPublishable(entry);
+        return isHere ? HoldAnswer.held(node.manifest().round(), entry.sizeBytes()) : ifMissing;
     }
 
     /** These types suggest that a change had no effect, so the message must tell what has failed. */

@@ -24,11 +24,13 @@ import java.util.Iterator;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -203,6 +205,8 @@ public final class WriteQuorum {
 
         /** While this is true, silent members do not time out, because the caller has its own timeout. */
         private BooleanSupplier hasOwnTimeout = () -> false;
+        /** Responds for this node, if it wants the file and does not have it yet. Otherwise null. */
+        private @Nullable Supplier<HoldAnswer> ownCopy;
 
         // For each member, the latest reason why it does not hold a file. Guarded by the lock of the
         // {@link WriteQuorum}.
@@ -411,12 +415,16 @@ public final class WriteQuorum {
     /**
      * Like {@link #hold(List, int, boolean)}, for a caller that cancels the result after its own timeout. While the
      * file {@code isRegistered}, the result fails only if too few voters want the file.
+     *
+     * @param ownCopy the state of this node's copy. While it is busy, it is polled like that of another voter
      */
     public CompletableFuture<Long> holdUntilCancelled(
-            FileToHold file, int copies, boolean isHere, BooleanSupplier isRegistered) {
+            FileToHold file, int copies, Supplier<HoldAnswer> ownCopy, BooleanSupplier isRegistered) {
         Need need = new Need(copies, false, false);
         need.hasOwnTimeout = isRegistered;
-        need.add(file, isHere);
+        HoldAnswer.State own = ownCopy.get().state();
+        need.ownCopy = own == HoldAnswer.State.BUSY ? ownCopy : null;
+        need.add(file, own == HoldAnswer.State.HELD);
         var unused = hold(List.of(need));
         return need.held;
     }
@@ -633,6 +641,9 @@ public final class WriteQuorum {
         for (int left = isForAll ? wanted.next.size() : wanted.needed; left > 0; left--) {
             requestNextVoter(wanted);
         }
+        if (wanted.need.ownCopy != null && voters.contains(self)) {
+            requestHold(wanted, self);
+        }
     }
 
     private void requestNextVoter(Wanted wanted) {
@@ -734,7 +745,12 @@ public final class WriteQuorum {
                 long bytes = files.stream().mapToLong(FileToHold::sizeBytes).sum();
                 int nameBytes = files.stream().mapToInt(WriteQuorum::nameBytes).sum();
                 long sentNanos = scheduler.nanoTime();
-                List<HoldAnswer> responses = peers.hold(member.id, files, filesToCarry(member, requests));
+                List<HoldAnswer> responses = member.id.equals(self)
+                        ? requests.stream()
+                                .map(request -> Objects.requireNonNull(request.wanted.need.ownCopy)
+                                        .get())
+                                .toList()
+                        : peers.hold(member.id, files, filesToCarry(member, requests));
                 keepsUp = member.isFull(files.size(), bytes, nameBytes);
                 member.onMessageEnd(nameBytes, isWithin(QUICK, sentNanos));
                 for (int i = 0; i < requests.size(); i++) {

@@ -626,7 +626,8 @@ class WriteQuorumTest {
             return true;
         };
 
-        CompletableFuture<Long> held = quorum.holdUntilCancelled(file(10), 3, false, isRegistered);
+        CompletableFuture<Long> held =
+                quorum.holdUntilCancelled(file(10), 3, () -> HoldAnswer.NOT_WANTED, isRegistered);
 
         assertThat(requestedMembers).contains(B);
         assertThat(held)
@@ -690,10 +691,36 @@ class WriteQuorumTest {
     }
 
     @Test
+    void aWaitCountsTheCopyOfThisVoterWhenItArrives() {
+        holdsForRound(B, manifest.round());
+        holdsForRound(C, manifest.round());
+        responses.put(SELF, () -> HoldAnswer.BUSY);
+
+        CompletableFuture<Long> held =
+                quorum.holdUntilCancelled(file(10), 3, () -> responses.get(SELF).get(), () -> true);
+        time.advance(TIMEOUT.multipliedBy(2));
+        assertThat(held).isNotDone();
+
+        holdsForRound(SELF, manifest.round());
+        time.advance(Duration.ofSeconds(2));
+        assertThat(held).isCompletedWithValue(manifest.round());
+        assertThat(requestedMembers).doesNotContain(SELF);
+    }
+
+    @Test
+    void aWaitDoesNotExpectACopyOfThisNodeIfItIsNoVoter() {
+        voters.remove(SELF);
+
+        CompletableFuture<Long> held = quorum.holdUntilCancelled(file(10), 3, () -> HoldAnswer.BUSY, () -> false);
+
+        assertThat(held).isCompletedExceptionally();
+    }
+
+    @Test
     void aWaitWithItsOwnTimeoutEndsOnlyWhenTheCopiesExist() {
         holdsForRound(B, manifest.round());
 
-        CompletableFuture<Long> held = quorum.holdUntilCancelled(file(10), 3, true, () -> true);
+        CompletableFuture<Long> held = quorum.holdUntilCancelled(file(10), 3, () -> HoldAnswer.held(0, 10), () -> true);
         time.advance(TIMEOUT.multipliedBy(2));
         assertThat(held).isNotDone();
 
