@@ -68,6 +68,11 @@ import org.jspecify.annotations.Nullable;
  * <p>Step 2 does not wait for a file that every member has denied having. It does wait for a file that a silent member
  * may have, or whose holder cannot read it. If the change gives up a disk, a voter whose own disk fails is no copy.
  *
+ * <p>A node that reports {@code root_replaced} may run without the volume of its files. Its denials excuse no file in a
+ * change that gives up its disk. It is also no copy when a removal gives up another disk, although the automatic
+ * replacement of a lost node counts it. Mount its volume, or call {@link ReplicatedGroup#acceptManifestAsync} there if
+ * its disk is really new. A member of release 1.2.0 makes its changes without these checks.
+ *
  * <p>A file group that {@linkplain FileReplicationPlugin.Builder#followMembers follows the application's group} takes
  * these steps by itself. It rejects a change that contradicts that group, unless the change is forced.
  *
@@ -101,6 +106,9 @@ public final class MemberChange {
     private final Group group;
     private final Scheduler time;
     private boolean isForced;
+    /** True if a joining node has requested the change. It can neither force it nor allow more time. */
+    private boolean isAutomatic;
+
     private Consumer<String> waiting = reason -> {};
 
     MemberChange(Group group, Scheduler time) {
@@ -203,7 +211,7 @@ public final class MemberChange {
     /**
      * Like {@link #add}, and removes the {@code replaced} members in the same step. They are silent, so no new file
      * relies on them. If they were removed afterwards, a quorum would need one more voter until then. A group of three
-     * would not survive that the new member is lost, too.
+     * would not survive that the new member is lost, too. A count of the copies that advances outlasts the timeout.
      *
      * @param returned describes a replaced member that replies again, which ends the change. Such a member may have
      *     acknowledged puts, and has not lost its disk
@@ -211,6 +219,7 @@ public final class MemberChange {
     List<RaftPeer> addInPlace(
             RaftPeer joining, List<RaftPeer> replaced, Supplier<Optional<String>> returned, Duration timeout)
             throws MemberChangeException, InterruptedException {
+        isAutomatic = true;
         return add(joining, members -> members.withInPlace(joining, replaced), returned, timeout);
     }
 
@@ -324,6 +333,56 @@ public final class MemberChange {
         return members.stream()
                 .map(member -> member + ": " + reasons.get(member))
                 .collect(Collectors.joining("; "));
+    }
+
+    /** The {@code reason} appears in the status while the change waits, and the error adds the {@code wayOut}. */
+    private record Obstacle(String reason, String wayOut) {}
+
+    /** Offers force at most once, only if no repair of a voter helps, and with what it would lose. */
+    private static Obstacle explain(String reason, VoterReports reports, List<NodeId> behind, List<NodeId> leaving) {
+        String repair = ". Fix the problem that the voter reports, and try again";
+        if (!reports.unconfirmedLeaving().isEmpty()) {
+            String unconfirmed = names(reports.unconfirmedLeaving(), " and ");
+            return new Obstacle(
+                    reason + ". The storage root of " + unconfirmed + " is not confirmed, or was not when it denied"
+                            + " files, so they may be on a volume that was not mounted. Start " + unconfirmed
+                            + " with that volume, or accept its root there (" + Hints.ACCEPT_MANIFEST
+                            + ") if the disk is really new",
+                    reports.needsRepair(behind) ? repair : ". If that node is lost, " + force(leaving));
+        }
+        Optional<String> file = reports.failedFile(behind);
+        if (file.isPresent()) {
+            return new Obstacle(reason + ". " + file.get() + adviceForFile(leaving), "");
+        }
+        return new Obstacle(
+                reason,
+                reports.needsRepair(behind)
+                        ? repair
+                        : ". Allow more time " + Hints.MORE_TIME + " if files are still missing, or " + force(leaving));
+    }
+
+    /** Says what to do about a file that no member sends. */
+    private static String adviceForFile(List<NodeId> leaving) {
+        String holders = names(leaving, " and ");
+        String ifUnreadable = ". A member that stays busy may be unable to read its copy: repair its disk, or restore"
+                + " or delete the file";
+        return leaving.isEmpty()
+                ? ifUnreadable
+                : ifUnreadable + ". If only " + holders + " had it, start " + holders
+                        + " again while the members list its old address (node.peers), or " + force(leaving);
+    }
+
+    private static String force(List<NodeId> leaving) {
+        String holders = names(leaving, " and ");
+        return leaving.isEmpty()
+                ? "force the change " + Hints.FORCE
+                        + ", after which the loss of a minority of the voters can lose files"
+                : "remove " + holders + " by force " + Hints.FORCE_REMOVAL + ", which loses each file that only "
+                        + holders + " has";
+    }
+
+    private static String names(List<NodeId> members, String separator) {
+        return members.stream().map(NodeId::toString).collect(Collectors.joining(separator));
     }
 
     /** Writes a log entry, and returns its index. */
@@ -493,33 +552,32 @@ public final class MemberChange {
                 throws MemberChangeException, InterruptedException {
             long index = write(now.voters().equals(votersOfRound) ? group::writeEntry : group::endRound, now);
             votersOfRound = now.voters();
-            String reason = null;
+            Obstacle last = null;
             while (members().voters().equals(now.voters())) {
                 requireSilence();
                 renewNotices(now, next);
-                Optional<String> obstacle = missingCopies(now, next, index);
+                Optional<Obstacle> obstacle = missingCopies(now, next, index);
                 if (obstacle.isEmpty()) {
                     return true;
                 }
-                if (reason == null || !isCountCutShort) {
-                    reason = obstacle.get();
+                if (last == null || !isCountCutShort) {
+                    last = obstacle.get();
                 }
                 if (deadline.isOver()) {
                     // A missing quorum is the more useful reason, because force does not help there.
                     awaitQuorum(now, next);
                     throw failure(
                             Kind.TIMED_OUT,
-                            notDone + ": " + reason,
-                            ". Wait until the status shows no missing files, or force the change if these members"
-                                    + " are lost or fewer copies are enough",
-                            new ProblemException(Code.COPIES_MISSING.problem(reason), null));
+                            notDone + ": " + last.reason(),
+                            last.wayOut(),
+                            new ProblemException(Code.COPIES_MISSING.problem(last.reason()), null));
                 }
-                pause("waiting for files, because " + reason);
+                pause("waiting for files, because " + last.reason());
             }
             return false;
         }
 
-        private Optional<String> missingCopies(GroupMembers now, GroupMembers next, long index)
+        private Optional<Obstacle> missingCopies(GroupMembers now, GroupMembers next, long index)
                 throws InterruptedException {
             List<NodeId> staying = next.votersAlsoIn(now);
             if (now.voters().size() == 1 && staying.size() == 1) {
@@ -527,41 +585,30 @@ public final class MemberChange {
                 // files.
                 return Optional.empty();
             }
-            Set<NodeId> withDisks = group.withDisks();
-            boolean givesUpDisk =
-                    now.votersNotIn(next).stream().map(RaftIds::nodeId).anyMatch(withDisks::contains);
-            VoterReports reports = VoterReports.of(group.statuses(), index, givesUpDisk, group);
+            List<NodeId> leaving =
+                    now.votersNotIn(next).stream().map(RaftIds::nodeId).toList();
+            List<NodeId> givenUp =
+                    leaving.stream().filter(group.withDisks()::contains).toList();
+            var change = new VoterReports.Change(givenUp, isAutomatic);
+            VoterReports reports = VoterReports.of(group.statuses(), index, change, group);
             Map<NodeId, String> lacking = reports.lacking();
             List<NodeId> behind = staying.stream().filter(lacking::containsKey).toList();
             int having = staying.size() - behind.size();
-            if (having < next.neededCopies()) {
-                return Optional.of("every file must be on " + next.neededCopies()
-                        + " of the remaining voters, but is on " + having + ". " + describe(behind, lacking)
-                        + reports.failedFile(behind)
-                                .map(file -> ". " + file + adviceForFile(now, next))
-                                .orElse(""));
-            }
-            return new FilteredCopies(group, now, next, reports).obstacle(index, () -> {
-                waiting.accept("counting the copies of each file");
-                renewNotices(now, next);
-                isCountCutShort = deadline.isOver();
-                return !isCountCutShort;
-            });
+            Optional<String> shortfall = having < next.neededCopies()
+                    ? Optional.of("every file must be on " + next.neededCopies()
+                            + " of the remaining voters, but is on " + having)
+                    : new FilteredCopies(group, now, next, reports).obstacle(index, () -> mayCountOn(now, next));
+            return shortfall
+                    .map(reason -> behind.isEmpty() ? reason : reason + ". " + describe(behind, lacking))
+                    .map(reason -> explain(reason, reports, behind, leaving));
         }
 
-        /** Says what to do about a file that no member sends. */
-        private String adviceForFile(GroupMembers now, GroupMembers next) {
-            String leaving = now.votersNotIn(next).stream()
-                    .map(voter -> voter.getId().toString())
-                    .collect(Collectors.joining(" and "));
-            String ifUnreadable =
-                    ". A member that stays busy may be unable to read its copy: repair its disk, or restore"
-                            + " or delete the file";
-            return leaving.isEmpty()
-                    ? ifUnreadable
-                    : ifUnreadable + ". If only " + leaving + " had it, start " + leaving
-                            + " again while the members list its old address (node.peers), or give up the file and remove "
-                            + leaving + " by force " + Hints.FORCE_REMOVAL;
+        /** A joining node cannot allow more time, and its next attempt would start at the first path again. */
+        private boolean mayCountOn(GroupMembers now, GroupMembers next) {
+            waiting.accept("counting the copies of each file");
+            renewNotices(now, next);
+            isCountCutShort = !isAutomatic && deadline.isOver();
+            return !isCountCutShort;
         }
 
         /** Returns false if the voters have changed meanwhile. */
@@ -601,7 +648,7 @@ public final class MemberChange {
         }
 
         private String wayOut(List<RaftPeer> leaving, List<NodeId> absent, Map<NodeId, String> reasons) {
-            String names = absent.stream().map(NodeId::toString).collect(Collectors.joining(" or "));
+            String names = names(absent, " or ");
             return leaving.stream()
                             .filter(voter -> !reasons.containsKey(RaftIds.nodeId(voter)))
                             .map(voter -> ". " + voter.getId() + " works: did you mean " + names + "? Otherwise repair")

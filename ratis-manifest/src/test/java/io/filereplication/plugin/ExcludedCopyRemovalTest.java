@@ -8,7 +8,9 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.Attributes;
 import io.filereplication.FileChange;
 import io.filereplication.FilePath;
+import io.filereplication.Problem.Code;
 import io.filereplication.pull.PullNumber;
+import io.filereplication.status.NodeStatus;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
@@ -51,6 +53,14 @@ final class ExcludedCopyRemovalTest {
         makeCopyUnreadable();
 
         assertStays(n1, FILE);
+        await().atMost(BOUND).untilAsserted(() -> {
+            NodeStatus status = first.group().members().here();
+            assertThat(status.problemDetails())
+                    .anyMatch(problem -> problem.code() == Code.PATH_BLOCKED
+                            && problem.sentence().contains("cannot read its copy of " + FILE));
+            assertThat(status.statistic("disk_failing")).isZero();
+            assertThat(status.fullyCaughtUp()).isTrue();
+        });
 
         Files.delete(copy);
         first.group().runCatchUp();

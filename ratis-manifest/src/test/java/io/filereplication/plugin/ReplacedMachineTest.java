@@ -11,6 +11,7 @@ import io.filereplication.Problem;
 import io.filereplication.cli.Said;
 import io.filereplication.config.NodeSettings;
 import io.filereplication.membership.JoinHandler;
+import io.filereplication.status.DiskProbe;
 import io.filereplication.status.NodeStatus;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -166,6 +167,39 @@ class ReplacedMachineTest {
         assertThat(fr("n1", "member", "remove", "n3", "--force", "--wait", "2m").code())
                 .isZero();
         awaitVoters();
+    }
+
+    @Test
+    void aMachineThatHasLostOnlyItsFilesCountsForReplacementsButNotForARemoval() throws Exception {
+        startAll();
+        Path data = list.get("n2").data();
+        Path raft = data.resolve("raft")
+                .resolve(NodeSettings.groupId("files").getUuid().toString());
+        await().atMost(BOUND).until(() -> DiskProbe.haveSameRootId(data.resolve("files"), raft));
+        running.remove("n2").close();
+        Files.move(data.resolve("files"), directory.resolve("lost claim"));
+        start("n2");
+        awaitStatus("n2", "is not the one that this node had before");
+
+        running.remove("n3").close();
+        list.put("n3", EmbeddedMember.of("n3", directory.resolve("new")));
+        start("n3");
+        awaitVoters();
+
+        putOnlyOnN3();
+        loseDisk("n3");
+        start("n3");
+        awaitVoters();
+
+        String third = id("n3");
+        running.remove("n3").close(); // so that it does not request to join again
+        assertThat(fr("n1", "member", "remove", third, "--wait", "2m").code()).isZero();
+        await().atMost(BOUND)
+                .untilAsserted(() -> assertThat(fr("n2", "member", "remove", "n1", "--wait", "2s")
+                                .err())
+                        .contains("n2: The storage root", "'fr verify --accept'"));
+        assertThat(running.get("n2").group().acceptManifestAsync()).succeedsWithin(BOUND);
+        assertThat(fr("n2", "member", "remove", "n1", "--wait", "2m").code()).isZero();
     }
 
     /** The runbook's way out of a split brain. */

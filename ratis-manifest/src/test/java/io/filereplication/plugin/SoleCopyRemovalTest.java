@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assumptions.assumeThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
 import java.nio.file.Files;
@@ -13,6 +14,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.AutoClose;
@@ -68,6 +70,34 @@ final class SoleCopyRemovalTest {
         removeHolder(BOUND);
 
         assertThat(staying.files().get(FILE)).isNotNull();
+    }
+
+    @Test
+    void theCountOfCopiesOmitsALostFileOnlyOnRequest() throws Exception {
+        Files.delete(copy);
+        staying.group().resumePulling();
+        long index = holder.group().members().here().appliedIndex();
+        RatisGroup group = staying.group().parts().newRatisGroup();
+
+        await().atMost(BOUND).untilAsserted(() -> {
+            assertThat(group.paths(index, null, true)).isEmpty();
+            assertThat(group.paths(index, null, false)).containsExactly(FILE);
+        });
+
+        long earlier = staying.files().get(FILE).contentLsn().index() - 1;
+        assertThat(group.paths(earlier, null, false)).isEmpty();
+        assertThat(group.paths(index, FILE, false)).isEmpty();
+    }
+
+    @Test
+    void aVoterWaitsForItsOwnCopy() throws Exception {
+        CompletableFuture<FileEntry> copies =
+                staying.files().awaitCopies(holder.files().get(FILE), 2, BOUND);
+        assertThat(copies).isNotDone();
+
+        staying.group().resumePulling();
+
+        assertThat(copies).succeedsWithin(BOUND);
     }
 
     @Test
