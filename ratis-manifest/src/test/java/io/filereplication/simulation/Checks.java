@@ -13,6 +13,7 @@ import io.filereplication.pull.PullProbe;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerStats;
+import io.filereplication.status.DiskProbe;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.store.PublishedFile;
 import java.util.ArrayList;
@@ -586,9 +587,14 @@ final class Checks {
             }
             List<SimulatedNode> holders = life.apply().members().stream()
                     .map(world::node)
-                    .filter(member -> !member.isRetired() && member.hasIntact(entry.path(), entry.sha256()))
+                    .filter(member -> !member.isRetired())
+                    .filter(member -> member.hasIntact(entry.path(), entry.sha256())
+                            || member.hasOnVolume(entry.path(), entry.sha256()))
                     .toList();
+            boolean admitsDoubt =
+                    holders.stream().anyMatch(holder -> status.statistic(DiskProbe.unconfirmedRootOf(holder.id())) > 0);
             if (counts.fails(Check.EXCUSED_FILE_IS_ON_NO_MEMBER, !holders.isEmpty())
+                    && !counts.excuses(Excuse.DENIED_ON_UNCONFIRMED_ROOT, admitsDoubt)
                     && !counts.excuses(
                             Excuse.EXCUSED_WITH_DAMAGE, node.injured().contains(entry.path()))) {
                 violated(

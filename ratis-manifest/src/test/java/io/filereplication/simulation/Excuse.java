@@ -83,6 +83,8 @@ enum Excuse {
     CAUGHT_UP_WITH_DAMAGE(Check.CAUGHT_UP_NODE_HAS_FILE),
     /** The same for {@code hasEveryFileUpTo}. */
     EXCUSED_WITH_DAMAGE(Check.EXCUSED_FILE_IS_ON_NO_MEMBER),
+    /** The status says that a holder has run without its volume, so no change gives up that holder's disk. */
+    DENIED_ON_UNCONFIRMED_ROOT(Check.EXCUSED_FILE_IS_ON_NO_MEMBER),
     /** The disk has failed since the chunks were verified. */
     PARTIAL_FILE_IN_DOUBT(Check.FETCH_RESUMES),
     /** A fetch, a hold request or the probe of a relay has failed for each other peer. */
@@ -150,6 +152,8 @@ enum Excuse {
     COPY_WAS_DAMAGED(Check.EARLIER_FILE_HAS_NEEDED_COPIES),
     /** The workload has destroyed the last copy since the round ended. */
     LAST_COPY_WENT_DURING_CHANGE(Check.EARLIER_FILE_HAS_NEEDED_COPIES),
+    /** A remaining voter has denied the file while its volume was not mounted, and keeps its copy there. */
+    FILE_WAS_ON_UNMOUNTED_VOLUME(Check.EARLIER_FILE_HAS_NEEDED_COPIES),
     /** The workload has destroyed a copy, or the disk that had it. */
     COPY_WAS_DESTROYED(Check.REMOVAL_LEAVES_A_COPY),
     /** The leaving voter has put a single copy, because it was silent or had restarted since the last notice. */

@@ -24,6 +24,7 @@ import io.filereplication.serve.AnswerChannel;
 import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.serve.ServeConfig;
+import io.filereplication.status.DiskProbe;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.RemovalNotice;
@@ -62,6 +63,7 @@ import java.util.OptionalLong;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
@@ -268,6 +270,7 @@ final class Life {
                                 outgoing,
                                 scheduler)),
                 new Checkers());
+        parts.fileServer.confirmRootBy(node::hasVolume);
         parts.peerHealth.olderBuilds(world.variant().olderBuilds());
         probe = new PullProbe(parts.puller);
         calls = new Calls(this, parts.replication);
@@ -493,7 +496,10 @@ final class Life {
     /** The status, with the numbers that a real node reports. The leader and its term never change. */
     NodeStatus status() {
         Puller puller = Objects.requireNonNull(puller(), "The files are not open yet");
-        Map<String, Long> statistics = new LinkedHashMap<>(puller.stats().toMap());
+        Set<NodeId> unconfirmed = new TreeSet<>(node.hasVolume() ? Set.of() : Set.of(id()));
+        Map<String, Long> statistics =
+                new LinkedHashMap<>(puller.stats(unconfirmed::add).toMap());
+        unconfirmed.forEach(member -> statistics.put(DiskProbe.unconfirmedRootOf(member), 1L));
         statistics.putAll(health().statistics());
         world.variant().statistics(statistics, this);
         return new NodeStatus(

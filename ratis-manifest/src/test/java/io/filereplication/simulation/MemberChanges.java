@@ -38,6 +38,7 @@ import org.jspecify.annotations.Nullable;
  * <ul>
  *   <li>After a change, each current file that a member had when the round ended is on half of the voters. The lost
  *       disk of a voter counts.
+ *   <li>A removal does not rely on the copies of a voter that runs without its volume.
  *   <li>Each later file is on at least one voter.
  *   <li>A change completes once the faults have ended, even if files are lost.
  *   <li>A member that returns while its replacement waits stays a member.
@@ -69,7 +70,12 @@ final class MemberChanges {
         /** A voter is denied new files, and then receives them so slowly that the members may change meanwhile. */
         SLOW_TRANSFER,
         /** Files rot or are deleted by hand, preferably the only copies. */
-        DAMAGE
+        DAMAGE,
+        /**
+         * A voter with new files restarts on an empty root. The operator later deletes that root, and mounts the
+         * volume.
+         */
+        UNMOUNTED
     }
 
     /** The small limits, and voters without filters. */
@@ -120,6 +126,8 @@ final class MemberChanges {
     private final List<SimulatedNode> lost = new ArrayList<>();
     /** The nodes on which the workload has damaged each content. A move takes the damage to another path. */
     private final Map<String, Set<SimulatedNode>> damaged = new TreeMap<>();
+    /** The nodes that have ever started without their volumes. */
+    private final Set<SimulatedNode> unmounted = new HashSet<>();
     /** The voters that have left without a valid notice. */
     private final Set<NodeId> unnotified = new HashSet<>();
 
@@ -181,7 +189,8 @@ final class MemberChanges {
 
     private static List<SimulatedNode> holders(FileEntry file, List<SimulatedNode> among) {
         return among.stream()
-                .filter(node -> node.hasIntact(file.path(), file.sha256()))
+                .filter(node ->
+                        node.hasIntact(file.path(), file.sha256()) || node.hasOnVolume(file.path(), file.sha256()))
                 .toList();
     }
 
@@ -259,7 +268,26 @@ final class MemberChanges {
                 put(source, faults.below(2) == 0 ? 2 : MANY_FILES);
                 damage(source);
             }
+            case UNMOUNTED -> {
+                others.forEach(this::fallBehind);
+                put(source, 2);
+                unmount(faults.below(3) == 0 ? other : source);
+            }
             case NONE -> {}
+        }
+    }
+
+    private void unmount(SimulatedNode node) {
+        unmounted.add(node);
+        restart(node, false);
+        disturbance.later(90 * SECOND, () -> restart(node, true));
+    }
+
+    private static void restart(SimulatedNode node, boolean withVolume) {
+        node.willHaveVolume(withVolume);
+        if (node.isUp()) { // otherwise another fault has planned the start
+            node.die();
+            node.start();
         }
     }
 
@@ -331,6 +359,14 @@ final class MemberChanges {
         return damaged.computeIfAbsent(content.hex(), first -> new HashSet<>());
     }
 
+    /** The nodes on which a copy was damaged, or was deleted below a mount point. */
+    private List<SimulatedNode> destroyedOn(FileEntry file) {
+        return world.allNodes().stream()
+                .filter(node ->
+                        damagedOn(file.sha256()).contains(node) || node.hadOnDeletedRoot(file.path(), file.sha256()))
+                .toList();
+    }
+
     // The rules.
 
     private void requireOneCopy() {
@@ -342,7 +378,7 @@ final class MemberChanges {
                     && !world.counts()
                             .excuses(
                                     Excuse.COPY_WAS_DESTROYED,
-                                    !damagedOn(file.sha256()).isEmpty()
+                                    !destroyedOn(file).isEmpty()
                                             || !holders(file, lost).isEmpty())
                     && !world.counts()
                             .excuses(
@@ -564,8 +600,11 @@ final class MemberChanges {
 
             private void requireNeededCopies(FileEntry file) {
                 int needed = (voters().size() + 1) / 2;
-                List<SimulatedNode> holders = holders(file, voters());
-                Set<SimulatedNode> injured = damagedOn(file.sha256());
+                boolean isRemoval = joining == null && !lost.contains(leaving);
+                List<SimulatedNode> holders = holders(file, voters()).stream()
+                        .filter(voter -> !isRemoval || voter.hasOnVolume(file.path(), file.sha256()))
+                        .toList();
+                List<SimulatedNode> injured = destroyedOn(file);
                 long undamaged = voters().stream()
                         .filter(voter -> holders.contains(voter) || injured.contains(voter))
                         .count();
@@ -575,6 +614,10 @@ final class MemberChanges {
                                 .noneMatch(node -> !lost.contains(node) && node.hasIntact(file.path(), file.sha256()));
                 if (world.counts().fails(Check.EARLIER_FILE_HAS_NEEDED_COPIES, holders.size() < needed)
                         && !world.counts().excuses(Excuse.COPY_WAS_DAMAGED, undamaged >= needed)
+                        && !world.counts()
+                                .excuses(
+                                        Excuse.FILE_WAS_ON_UNMOUNTED_VOLUME,
+                                        holders.stream().anyMatch(unmounted::contains))
                         && !world.counts().excuses(Excuse.LAST_COPY_WENT_DURING_CHANGE, isGone)) {
                     world.checks()
                             .violated(

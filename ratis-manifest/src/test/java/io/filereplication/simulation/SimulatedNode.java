@@ -36,6 +36,15 @@ final class SimulatedNode {
     private final int number;
     private final NodeId id;
     private MemoryDisk disk;
+    /** The node's own disk, while it runs on an empty root instead. Otherwise null. */
+    private @Nullable MemoryDisk volume;
+    /** The roots below the mount point that the operator has deleted. */
+    private final List<MemoryDisk> deletedRoots = new ArrayList<>();
+    /** The paths that were {@link #injured} or {@link #unrecorded} when the volume went away. */
+    private final Set<FilePath> injuredOnVolume = new TreeSet<>();
+
+    private final Set<FilePath> unrecordedOnVolume = new TreeSet<>();
+    private boolean willHaveVolume = true;
     private SimulatedProcess process;
     private @Nullable Life life;
     private boolean powerLost;
@@ -179,6 +188,9 @@ final class SimulatedNode {
         } else {
             disk = disk.kill();
         }
+        if (willHaveVolume != hasVolume()) {
+            exchangeRoot();
+        }
         callsUntilCrash = -1;
         wasFull = false;
         diskClosed = false;
@@ -203,6 +215,33 @@ final class SimulatedNode {
         Life born = new Life(this);
         life = born;
         born.begin();
+    }
+
+    /** Decides if the next start finds the volume of the files, or an empty directory below its mount point. */
+    void willHaveVolume(boolean isMounted) {
+        willHaveVolume = isMounted;
+    }
+
+    /** False while the node runs below the mount point, which {@code DiskProbe} notices on a real node. */
+    boolean hasVolume() {
+        return volume == null;
+    }
+
+    private void exchangeRoot() {
+        if (volume == null) {
+            volume = disk;
+            disk = new MemoryDisk();
+            injuredOnVolume.addAll(injured);
+            unrecordedOnVolume.addAll(unrecorded);
+        } else {
+            deletedRoots.add(disk);
+            disk = volume;
+            volume = null;
+            injured.addAll(injuredOnVolume);
+            unrecorded.addAll(unrecordedOnVolume);
+        }
+        damagedAt = world.kernel().steps();
+        world.promises().journalLost();
     }
 
     /** From some call to the disk on, {@code calls} from now, the process is dead; with the power or without. */
@@ -761,15 +800,37 @@ final class SimulatedNode {
 
     /** True if this content of the path is kept or published. */
     boolean hasIntact(FilePath path, Sha256 sha256) {
+        return isIntactOn(disk, path, sha256);
+    }
+
+    /** Like {@link #hasIntact}, for the node's own volume, mounted or not. */
+    boolean hasOnVolume(FilePath path, Sha256 sha256) {
+        return isIntactOn(volume == null ? disk : volume, path, sha256);
+    }
+
+    /** True if the operator has deleted this content below the mount point. */
+    boolean hadOnDeletedRoot(FilePath path, Sha256 sha256) {
+        return deletedRoots.stream().anyMatch(root -> isIntactOn(root, path, sha256));
+    }
+
+    /** True if this content is, or was, on a root other than the present one. */
+    boolean hasOnOtherRoot(FilePath path, Sha256 sha256) {
+        return (!hasVolume() && hasOnVolume(path, sha256)) || hadOnDeletedRoot(path, sha256);
+    }
+
+    private boolean isIntactOn(MemoryDisk root, FilePath path, Sha256 sha256) {
         String kept = FilePath.RESERVED_SEGMENT + "/kept/" + MemoryDisk.nameOf(path, sha256);
-        return world.book().isContent(disk.bytes(kept), sha256)
-                || world.book().isContent(disk.bytes(path.value()), sha256);
+        return world.book().isContent(root.bytes(kept), sha256)
+                || world.book().isContent(root.bytes(path.value()), sha256);
     }
 
     /** True if this content of the path is on the disk, or was until the disturbance changed it at a path. */
     boolean hasBytes(FilePath path, Sha256 sha256) {
         byte[] kept = disk.bytes(FilePath.RESERVED_SEGMENT + "/kept/" + MemoryDisk.nameOf(path, sha256));
-        return hasIntact(path, sha256) || injured.contains(path) || (hasRotted(kept) && !hasRottedWithoutPath(kept));
+        return hasIntact(path, sha256)
+                || hasOnOtherRoot(path, sha256)
+                || injured.contains(path)
+                || (hasRotted(kept) && !hasRottedWithoutPath(kept));
     }
 
     // The network.
