@@ -191,6 +191,7 @@ class ReplacedMachineTest {
         start("n3");
         awaitVoters();
 
+        running.get("n1").files().delete(SINGLE); // a stopped member could not deny it
         String third = id("n3");
         running.remove("n3").close(); // so that it does not request to join again
         assertThat(fr("n1", "member", "remove", third, "--wait", "2m").code()).isZero();
