@@ -50,6 +50,11 @@ import org.apache.ratis.util.function.CheckedSupplier;
  * member fails, another one takes over. All members that need a snapshot at that time share the checkpoint. It is
  * deleted when the last one has finished, or 30 s after the last request.
  *
+ * <p><b>If you restore an older state on all members, also delete {@code .filereplication} in the group's Raft
+ * directory.</b> After a restart, a member offers its stored checkpoint for five minutes, and for as long as another
+ * member requests it, so that a download can continue. The plugin cannot tell that such a checkpoint belongs to the
+ * state that you have abandoned.
+ *
  * <p>During a download, Ratis calls {@code takeSnapshot()} after each batch of entries and logs a line each time. Your
  * {@code flush} runs only as often as before.
  *

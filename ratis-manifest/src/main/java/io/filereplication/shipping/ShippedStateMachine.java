@@ -52,7 +52,19 @@ public final class ShippedStateMachine
         this.own = own;
         this.group = group;
         this.files = new SnapshotFilesAdapter(own, group);
-        this.shipped = new ShippedGroup(own, files, group, opener, entriesPerSnapshot);
+        this.shipped = new ShippedGroup(own, files, group, withoutStoredOffers(opener), entriesPerSnapshot);
+    }
+
+    /**
+     * An operator may have rolled the state back while the server was stopped, and the index of a stored snapshot does
+     * not show that. The {@link SnapshotPublisher} offers the state machine's own snapshot again.
+     */
+    private static SnapshotParts.Opener withoutStoredOffers(SnapshotParts.Opener opener) {
+        return (server, directory, downloaded) -> {
+            SnapshotParts parts = opener.open(server, directory, downloaded);
+            parts.store().withdrawAll();
+            return parts;
+        };
     }
 
     /** The application's state machine. */

@@ -487,9 +487,6 @@ class ShippedStateMachineTest {
         ownHistory = "old";
         scheduler.advance(Duration.ofSeconds(2));
         offer(20);
-        close();
-        open(RaftStorage.StartupOption.RECOVER);
-        scheduler.advance(Duration.ofSeconds(2));
         assertThat(store.ofHistory(() -> ownHistory).offered(OTHER, null)).hasSize(1);
         close();
 
@@ -503,6 +500,7 @@ class ShippedStateMachineTest {
         assertThat(offered()).containsExactly(7L);
         close();
         open(RaftStorage.StartupOption.RECOVER);
+        scheduler.runAll();
         assertThat(offered()).containsExactly(7L);
     }
 
@@ -723,18 +721,35 @@ class ShippedStateMachineTest {
     }
 
     @Test
-    void snapshotsOfAnEarlierGroupWithTheSameIdAreNotOffered() throws Exception {
+    void snapshotsOfAnEarlierGroupWithTheSameIdAreDeleted() throws Exception {
         offer(20);
         machine.close();
         storage.close();
         open(RaftStorage.StartupOption.RECOVER);
-        assertThat(store.offered(OTHER, null)).hasSize(1);
+        assertThat(store.hasSnapshots()).isTrue();
         machine.close();
         storage.close();
 
         open(RaftStorage.StartupOption.FORMAT);
 
-        assertThat(store.offered(OTHER, null)).isEmpty();
+        assertThat(store.hasSnapshots()).isFalse();
+    }
+
+    /** An operator has rolled the state back, and the member then writes other entries with the same indexes. */
+    @ParameterizedTest
+    @ValueSource(longs = {10, 20, 30})
+    void afterAStartOnlyTheStateMachinesSnapshotIsOffered(long ownIndex) throws Exception {
+        offer(15);
+        offer(20);
+        close();
+        Path file = Files.writeString(root.resolve("raft/sm/snapshot.1_" + ownIndex), "another state");
+
+        open(RaftStorage.StartupOption.RECOVER);
+
+        assertThat(offered()).isEmpty();
+        scheduler.advance(Duration.ofSeconds(2));
+        assertThat(offered()).containsExactly(ownIndex);
+        assertThat(store.offered(OTHER, null).get(0).totalBytes()).isEqualTo(Files.size(file));
     }
 
     /** The next leader may have a longer log, and then nobody asks for the snapshot again. */
@@ -1026,11 +1041,11 @@ class ShippedStateMachineTest {
         assertThat(root.resolve("raft/.filereplication/files")).doesNotExist();
         offer(20);
         restart();
-        assertThat(offered()).containsExactly(20L);
+        assertThat(store.hasSnapshots()).isTrue();
         close();
 
         open(RaftStorage.StartupOption.FORMAT);
-        assertThat(offered()).isEmpty();
+        assertThat(store.hasSnapshots()).isFalse();
 
         machine.close();
         machine.event().notifyGroupRemove();

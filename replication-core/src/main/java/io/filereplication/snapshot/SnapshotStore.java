@@ -366,18 +366,20 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
 
     /**
      * Offers a snapshot of this node's state machine. Links all files first, so that the state machine may delete its
-     * own, then hashes those that are new. Does nothing if the snapshot is offered already, or if two newer ones are.
-     * The newest two snapshots are offered, and those that a member has a lease on. A snapshot that {@link #isDamaged}
-     * is repaired if the files have its contents.
+     * own, then hashes those that are new. Does nothing if two newer snapshots are offered. The newest two snapshots
+     * are offered, and those that a member has a lease on.
+     *
+     * <p>A known snapshot keeps its list, but these files replace the stored ones with the same contents. The state
+     * machine may have moved the installed files away to write into them. This also repairs a snapshot that
+     * {@link #isDamaged}.
      *
      * @throws StorageException if a file has vanished meanwhile, or cannot be linked and read; then nothing changes
      */
     public void add(SnapshotId id, List<OwnFile> own) throws StorageException, InterruptedException {
-        boolean isRepair;
+        boolean isKnown;
         synchronized (this) {
-            isRepair = isDamaged(id);
-            if ((snapshots.containsKey(id) && !isRepair)
-                    || snapshots.headMap(id).size() >= OFFERED) {
+            isKnown = snapshots.containsKey(id);
+            if (snapshots.headMap(id).size() >= OFFERED) {
                 return;
             }
         }
@@ -402,7 +404,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                         content.stamp().sizeBytes(),
                         own.get(i).md5()));
             }
-            if (!isRepair) {
+            if (!isKnown) {
                 offer(SnapshotList.of(id, listed));
             } else if (isDamaged(id)) {
                 // A new list would offer a later state under the old index.
@@ -416,6 +418,18 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
             files.release(pin);
             collect(OFFERED);
         }
+    }
+
+    /**
+     * Stops offering the snapshots of earlier processes, until they are added or completed again. The newest one counts
+     * as an unfinished download, so that its files are neither fetched nor hashed again. From memory.
+     */
+    public synchronized void withdrawAll() {
+        if (unfinished == null && !snapshots.isEmpty()) {
+            unfinished = snapshots.pollFirstEntry().getValue();
+        }
+        snapshots.values().forEach(snapshot -> files.release(snapshot.pin()));
+        snapshots.clear();
     }
 
     /** Returns true if this snapshot is here, but is not offered because one of its files was changed. From memory. */

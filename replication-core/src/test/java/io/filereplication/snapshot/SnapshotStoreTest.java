@@ -32,6 +32,8 @@ import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Snapshots of this node's state machine and of others, on a disk in memory. */
 final class SnapshotStoreTest {
@@ -175,7 +177,6 @@ final class SnapshotStoreTest {
         store.add(id(4), List.of(own("4", bytes("4"))));
         int steps = disk.steps().size();
         store.add(id(2), List.of(own("2", bytes("2"))));
-        store.add(id(4), List.of(own("4", bytes("4"))));
 
         assertThat(disk.steps()).hasSize(steps);
     }
@@ -305,6 +306,23 @@ final class SnapshotStoreTest {
     }
 
     @Test
+    void aStateMachineThatHasMovedInstalledFilesCannotWriteIntoTheNextSnapshot() throws Exception {
+        byte[] content = bytes("journal");
+        begin(id(5), files(content));
+        receive(content);
+        store.complete(id(5), files(content), target());
+        disk.rename("new/d/f0", "live");
+        store.add(id(5), List.of(own("d/f0", content)));
+        begin(id(9), files(content));
+        store.complete(id(9), files(content), target());
+
+        changeInPlace("live", bytes("flushed"));
+
+        assertThat(disk.bytes("new/d/f0")).isEqualTo(content);
+        assertThat(offered()).containsExactly(id(9), id(5));
+    }
+
+    @Test
     void aDamagedSnapshotIsNotRepairedWithOtherContent() throws Exception {
         OwnFile file = own("f", bytes("before"));
         store.add(id(1), List.of(file));
@@ -393,6 +411,44 @@ final class SnapshotStoreTest {
             receive(list);
         }
         return entry(list);
+    }
+
+    @Test
+    void aWithdrawnSnapshotIsOfferedAgainWithoutANewHash() throws Exception {
+        store.add(id(10), List.of(own("old", bytes("old"))));
+        OwnFile newest = own("new", bytes("new"));
+        store.add(id(20), List.of(newest));
+        List<SnapshotOffer> before = store.offered(PEER, null);
+        scheduler.runAll();
+        restart(disk.kill());
+
+        store.withdrawAll();
+
+        assertThat(offered()).isEmpty();
+        disk.failReads(name -> true);
+        store.add(id(20), List.of(newest));
+        assertThat(store.offered(PEER, null)).containsExactly(before.get(0));
+        assertThat(disk.ownNames("files")).hasSize(1);
+    }
+
+    @ParameterizedTest(name = "complete: {0}")
+    @ValueSource(booleans = {false, true})
+    void aDownloadSurvivesTheWithdrawalAndTheOfferOfAnOlderOwnSnapshot(boolean isComplete) throws Exception {
+        OwnFile old = own("old", bytes("old"));
+        store.add(id(10), List.of(old));
+        List<SnapshotFile> all = begin(id(20), files(bytes("first"), bytes("second")));
+        receive(bytes("first"));
+        if (isComplete) {
+            receive(bytes("second"));
+            store.complete(id(20), all, target());
+        }
+        restart(disk.kill());
+
+        store.withdrawAll();
+        store.add(id(10), List.of(old));
+
+        assertThat(offered()).containsExactly(id(10));
+        assertThat(store.missingBytes(list(id(20), all))).isEqualTo(isComplete ? 0 : "second".length());
     }
 
     @Test
