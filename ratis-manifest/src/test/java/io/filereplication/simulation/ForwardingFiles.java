@@ -221,6 +221,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public boolean hasDoubtedCopy(FilePath path, Sha256 sha256) {
+        return files.hasDoubtedCopy(path, sha256);
+    }
+
+    @Override
     public Changed publish(List<FileEntry> kept) {
         return files.publish(kept);
     }

@@ -3,6 +3,7 @@ package io.filereplication.store;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.PrefixDigests;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.PartialFile;
 import java.util.List;
@@ -100,6 +101,14 @@ public interface PullStore extends StoreQueries, FileSource {
      * @throws StorageException with {@link StorageException.Kind#NO_ROOM} if the file does not fit
      */
     PartialFile receive(FileEntry entry) throws StorageException;
+
+    /**
+     * Returns true if a kept file of this path and content must be hashed before any use. After {@link #receive}, that
+     * means that the file cannot be read. From memory.
+     */
+    default boolean hasDoubtedCopy(FilePath path, Sha256 sha256) {
+        return false;
+    }
 
     /**
      * Like {@link #receive(FileEntry)}, but the partial file begins with the bytes of {@code prefetched}, a result of

@@ -263,7 +263,7 @@ final class Reuse {
 
     /**
      * Keeps the content of {@code entry} if this disk has it under another path or in the trash, or has its parts. The
-     * caller has protected the entry's partial file from other threads, and has found no kept file.
+     * caller has protected the entry's partial file from other threads, and has found no usable kept file.
      *
      * @return true if the content is kept now. Otherwise the entry's partial file may have got some or all bytes
      */
@@ -410,7 +410,10 @@ final class Reuse {
     @Nullable
     Kept linkUnregistered(FileEntry entry, LongConsumer progress) throws StorageException {
         Kept linked = ContentIndex.covers(entry.sizeBytes()) ? linkHashed(entry, progress) : null;
-        return linked != null ? linked : takeFromTrash(entry, null, progress);
+        // A kept file that cannot be read keeps its name until a complete file replaces it.
+        Kept own = kept.get(Names.of(entry));
+        boolean isNameTaken = own != null && own.isDoubted();
+        return linked != null || isNameTaken ? linked : takeFromTrash(entry, null, progress);
     }
 
     /**
