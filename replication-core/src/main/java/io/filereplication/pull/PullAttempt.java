@@ -67,7 +67,7 @@ final class PullAttempt {
     private final Set<NodeId> unreachable = new HashSet<>();
     private boolean fromPeer;
 
-    /** True if the file at the path could not be hashed, and so may be intact. */
+    /** True if the file at the path or the kept file could not be hashed, and so may be intact. */
     private boolean hasUnreadableCopy;
     /** True if this attempt has checked this node's disk, and has tried all peers. */
     private boolean hasTriedAll;
@@ -153,6 +153,10 @@ final class PullAttempt {
             PartialFile partial = file.partial();
             PrefixDigests known = partial.digests();
             if (known == null) {
+                if (parts.files().hasDoubtedCopy(entry.path(), entry.sha256())) {
+                    hasUnreadableCopy = true;
+                    item.mayExist().set(true);
+                }
                 if (item.occasion().isCatchingUp() && item.occasion() != Occasion.VIEW) {
                     partial.bypassCache();
                 }
