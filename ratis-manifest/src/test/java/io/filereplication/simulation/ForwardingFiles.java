@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.UUID;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
@@ -111,6 +112,11 @@ class ForwardingFiles implements LocalFiles {
     @Override
     public @Nullable Journaled journaled() {
         return files.journaled();
+    }
+
+    @Override
+    public void logEndedAt(@Nullable UUID history, long index) {
+        files.logEndedAt(history, index);
     }
 
     @Override
@@ -216,13 +222,13 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public boolean isKept(FileEntry entry) {
-        return files.isKept(entry);
+    public boolean hasDoubtedCopy(FilePath path, Sha256 sha256) {
+        return files.hasDoubtedCopy(path, sha256);
     }
 
     @Override
-    public boolean hasDoubtedCopy(FilePath path, Sha256 sha256) {
-        return files.hasDoubtedCopy(path, sha256);
+    public boolean isKept(FileEntry entry) {
+        return files.isKept(entry);
     }
 
     @Override

@@ -63,6 +63,12 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
     @Nullable
     Journaled journaled();
 
+    /**
+     * Reports where the log of an only voter ended at the start. If the journal is beyond that entry, {@link #opened}
+     * distrusts the manifest, even though new entries have taken the lost indexes by then. Never blocks.
+     */
+    default void logEndedAt(@Nullable UUID history, long index) {}
+
     /** The position in the Raft log that the journal has recorded last. */
     record Journaled(UUID history, long index) {}
 

@@ -811,6 +811,29 @@ final class StoreTest {
         assertThat(remove(A)).containsExactly(Removal.NOTHING);
     }
 
+    @Test
+    void aLogThatEndedBeforeTheJournalIsDistrustedAlthoughItHasGrownSince() throws Exception {
+        pull("d/a", ONE, 7);
+        store.close();
+        disk = disk.kill();
+        fixture.manifest.clear();
+        fixture.manifest.applyUpTo(9);
+        store = fixture.open(disk);
+
+        store.logEndedAt(fixture.manifest.history(), 7);
+        store.logEndedAt(new UUID(0, 2), 3);
+        store.opened();
+        assertThat(store.distrust()).as("a complete log, and another history").isNull();
+        store.logEndedAt(fixture.manifest.history(), 6);
+        store.opened();
+
+        assertThat(store.distrust()).contains("up to log entry 7, but the manifest ends at 6");
+        assertThat(remove(A)).containsExactly(Removal.NOTHING);
+        store.trust();
+        store.opened();
+        assertThat(store.distrust()).isNull();
+    }
+
     /** The trash may use a tenth of the disk, here 4 MiB, so 3 MB of files fit and 4.3 MB do not. */
     @Test
     void reportsWhichFilesAcceptingANewManifestWouldRemoveAndWhetherTheyFitInTheTrash() throws Exception {
