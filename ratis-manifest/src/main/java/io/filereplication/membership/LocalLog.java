@@ -146,6 +146,17 @@ final class LocalLog {
                 .orElseThrow();
     }
 
+    /** Like {@link #lastEntry}, but ignores the entries that this node has appended in its current term as leader. */
+    long lastIndexBeforeOwnTerm() {
+        TermIndex last = lastEntry(); // read before the role, because this node may be elected meanwhile
+        long ownTerm = division.getInfo().isLeader() ? division.getInfo().getCurrentTerm() : -1;
+        long index = last.getIndex();
+        while (index >= 0 && contains(TermIndex.valueOf(ownTerm, index))) {
+            index--;
+        }
+        return index;
+    }
+
     boolean contains(TermIndex entry) {
         return log.contains(entry);
     }

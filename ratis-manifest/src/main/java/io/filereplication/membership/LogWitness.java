@@ -20,6 +20,7 @@ import java.util.List;
 import java.util.Properties;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.ObjLongConsumer;
 import java.util.stream.Stream;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.util.AtomicFileOutputStream;
@@ -49,6 +50,7 @@ public final class LogWitness implements AutoCloseable {
     private final NodeId self;
     private final Path file;
     private final NodeLog log;
+    private final ObjLongConsumer<@Nullable UUID> onOnlyVoter;
     /** The position that the previous process recorded, or null if there is none for this node id. */
     private final @Nullable LogPosition former;
     /**
@@ -66,7 +68,18 @@ public final class LogWitness implements AutoCloseable {
 
     /** Reads the recorded log position. The caller holds the lock of the storage root. */
     public LogWitness(NodeId self, Path storageRoot, @Nullable Journaled journal, NodeLog log) {
+        this(self, storageRoot, journal, (history, index) -> {}, log);
+    }
+
+    /** {@code onOnlyVoter} gets the history and the last index with which an only voter starts. It must not block. */
+    public LogWitness(
+            NodeId self,
+            Path storageRoot,
+            @Nullable Journaled journal,
+            ObjLongConsumer<@Nullable UUID> onOnlyVoter,
+            NodeLog log) {
         this.self = self;
+        this.onOnlyVoter = onOnlyVoter;
         this.file = fileIn(storageRoot);
         this.log = log;
         LogPosition found = read(storageRoot, log);
@@ -163,6 +176,10 @@ public final class LogWitness implements AutoCloseable {
     Standing examine(LocalLog local) {
         TermIndex last = local.lastEntry();
         UUID history = local.expectedHistory();
+        if (local.isOnlyVoter()) {
+            // No leader will send the lost entries again, so the store must protect their files.
+            onOnlyVoter.accept(history, local.lastIndexBeforeOwnTerm());
+        }
         if (former == null || !former.mayBeOf(history)) {
             boolean isBehindJournal =
                     journal != null && journal.history().equals(history) && last.getIndex() < journal.index();

@@ -165,7 +165,8 @@ final class GroupRaft {
      */
     private static LogWitness openWitness(GroupContext context, LocalFiles store) throws StorageException {
         GroupSettings settings = context.settings();
-        LogWitness witness = new LogWitness(context.self(), settings.storageRoot(), store.journaled(), context.log());
+        LogWitness witness = new LogWitness(
+                context.self(), settings.storageRoot(), store.journaled(), store::logEndedAt, context.log());
         for (Path directory : RaftDirectories.of(context.node().properties, settings.group())) {
             try {
                 if (context.kind() != GroupKind.NODE
