@@ -14,7 +14,11 @@ import io.filereplication.disk.RecordCodec;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.store.JournalRecord.Part;
+import java.io.IOException;
+import java.io.InputStream;
 import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -293,6 +297,16 @@ final class Journal implements AutoCloseable {
             number = found;
             allocated = in.stamp().sizeBytes();
             return readRecords(in);
+        }
+    }
+
+    /** Returns true if {@code file} is a journal whose header names {@code group}. */
+    static boolean isOf(Path file, GroupId group) throws IOException {
+        if (!NAME.matcher(String.valueOf(file.getFileName())).matches()) {
+            return false;
+        }
+        try (InputStream in = Files.newInputStream(file)) {
+            return Arrays.equals(in.readNBytes(HEADER_BYTES), header(group).array());
         }
     }
 
@@ -940,14 +954,18 @@ final class Journal implements AutoCloseable {
         return checkpointEnd + Math.max(RENEW_BYTES, checkpointEnd);
     }
 
-    /** Writes the header and a checkpoint of the current state. Returns the position after the last record. */
-    private long writeCheckpoint(Disk.Writer next) throws StorageException {
+    private static ByteBuffer header(GroupId group) {
         ByteBuffer header = ByteBuffer.allocate(HEADER_BYTES);
         header.putLong(MAGIC).putInt(VERSION);
         header.putLong(group.value().getMostSignificantBits())
                 .putLong(group.value().getLeastSignificantBits())
                 .putInt(RecordCodec.crc(header.slice(0, CRC_OFFSET)));
-        next.write(header.flip(), 0);
+        return header.flip();
+    }
+
+    /** Writes the header and a checkpoint of the current state. Returns the position after the last record. */
+    private long writeCheckpoint(Disk.Writer next) throws StorageException {
+        next.write(header(group), 0);
         List<PublishedFile> files = new ArrayList<>(FILES_PER_RECORD);
         for (PublishedFile file : published.values()) {
             files.add(file);

@@ -5,9 +5,14 @@ import io.filereplication.FileEntry;
 import io.filereplication.GroupId;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
+import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.trash.Trash;
+import java.io.IOException;
+import java.nio.file.DirectoryStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
@@ -42,6 +47,18 @@ public record StoredJournal(
                 lastIndex(journal),
                 journal.published().values().stream().map(PublishedFile::entry).toList(),
                 deleted);
+    }
+
+    /** Returns true if a used storage root has a journal of {@code group}. Reads only headers, and takes no lock. */
+    public static boolean existsFor(GroupId group, Path storageRoot) throws IOException {
+        try (DirectoryStream<Path> files = Files.newDirectoryStream(storageRoot.resolve(Names.OWN))) {
+            for (Path file : files) {
+                if (Journal.isOf(file, group)) {
+                    return true;
+                }
+            }
+            return false;
+        }
     }
 
     /**
