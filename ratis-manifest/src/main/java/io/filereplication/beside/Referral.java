@@ -18,6 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param storesApplication true if it has the directory of the application's group, which Ratis opens at each start
  * @param application null if it lacks the application's group
  * @param files null if it does not serve the file group
+ * @param hasOtherId true if a server with another id has replied at that address. Releases up to 1.2.0 do not say so
  */
 public record Referral(
         Source source,
@@ -25,7 +26,18 @@ public record Referral(
         boolean hasLog,
         boolean storesApplication,
         @Nullable View application,
-        @Nullable View files) {
+        @Nullable View files,
+        boolean hasOtherId) {
+
+    public Referral(
+            Source source,
+            GroupRecord record,
+            boolean hasLog,
+            boolean storesApplication,
+            @Nullable View application,
+            @Nullable View files) {
+        this(source, record, hasLog, storesApplication, application, files, false);
+    }
 
     /** How much the server has told. */
     public enum Source {
@@ -68,11 +80,15 @@ public record Referral(
     }
 
     public Referral withoutPlugin() {
-        return new Referral(Source.NO_PLUGIN, record, hasLog, storesApplication, application, files);
+        return new Referral(Source.NO_PLUGIN, record, hasLog, storesApplication, application, files, hasOtherId);
     }
 
     Referral with(GroupRecord next) {
-        return new Referral(source, next, hasLog, storesApplication, application, files);
+        return new Referral(source, next, hasLog, storesApplication, application, files, hasOtherId);
+    }
+
+    Referral withOtherId() {
+        return new Referral(source, record, hasLog, storesApplication, application, files, true);
     }
 
     boolean hasApplication() {

@@ -32,8 +32,10 @@ import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.SetConfigurationRequestProto;
 import org.apache.ratis.proto.grpc.AdminProtocolServiceGrpc;
 import org.apache.ratis.protocol.GroupInfoReply;
+import org.apache.ratis.protocol.GroupListReply;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
@@ -50,7 +52,7 @@ import org.jspecify.annotations.Nullable;
  * with an id that is derived from the file group's, so older releases and servers without the plugin reply without
  * harm. docs/internals/protocol.md has the messages.
  */
-public record Referrals(RaftProperties properties, Receiver receiver) implements ServerInterceptor {
+public record Referrals(RaftPeerId self, RaftProperties properties, Receiver receiver) implements ServerInterceptor {
     /** The text of a referral in place of a record. */
     private static final String DECLINED = "declined";
 
@@ -82,9 +84,10 @@ public record Referrals(RaftProperties properties, Receiver receiver) implements
     public static Referral request(AdminClient admin, Scheduler time, RaftGroupId ofApplication, RaftPeer server)
             throws IOException, InterruptedException {
         RaftGroupId ofFiles = FileGroupDirectories.idBeside(ofApplication);
-        List<RaftGroupId> groups = admin.list(referralId(ofFiles), server);
+        GroupListReply list = admin.listReply(referralId(ofFiles), server);
         try {
-            return requestDetails(admin, time, ofApplication, server, groups);
+            Referral reply = requestDetails(admin, time, ofApplication, server, list.getGroupIds());
+            return list.getServerId().equals(server.getId()) ? reply : reply.withOtherId();
         } catch (IOException | RuntimeException e) {
             throw new AdminClient.InconclusiveException(e);
         }
@@ -220,7 +223,7 @@ public record Referrals(RaftProperties properties, Receiver receiver) implements
                 call.getMethodDescriptor().getServiceName())) {
             return handler.startCall(call, headers);
         }
-        var replies = InterceptedCall.correctReplies(call, GroupListReplyProto.class, this::withReferralId);
+        var replies = InterceptedCall.correctReplies(call, GroupListReplyProto.class, this::correctList);
         return new InterceptedCall<>(replies, headers, handler, this::onRequest);
     }
 
@@ -257,11 +260,16 @@ public record Referrals(RaftProperties properties, Receiver receiver) implements
                 .build();
     }
 
-    private GroupListReplyProto withReferralId(GroupListReplyProto list) {
+    /** Adds the referral id, and this server's own id. Ratis replies under any id that the request names. */
+    private GroupListReplyProto correctList(GroupListReplyProto list) {
         RaftGroupIdProto requested = list.getRpcReply().getRaftGroupId();
-        return hasTrace(referralId(ProtoUtils.toRaftGroupId(requested)))
-                ? list.toBuilder().addGroupId(requested).build()
-                : list;
+        RaftGroupId ofFiles = referralId(ProtoUtils.toRaftGroupId(requested));
+        if (!FileGroupDirectories.mayBeBeside(ofFiles)) {
+            return list;
+        }
+        GroupListReplyProto.Builder corrected = list.toBuilder();
+        corrected.getRpcReplyBuilder().setReplyId(self.toByteString());
+        return (hasTrace(ofFiles) ? corrected.addGroupId(requested) : corrected).build();
     }
 
     /** The id of a file group is a name-based UUID, so almost no other request reaches the disk. */

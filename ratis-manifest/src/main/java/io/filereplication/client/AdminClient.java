@@ -38,7 +38,6 @@ import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.MethodDescriptor;
 import org.apache.ratis.util.IOUtils;
-import org.apache.ratis.util.ProtoUtils;
 import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 
@@ -114,6 +113,11 @@ public final class AdminClient {
 
     /** Like {@link #list(RaftPeer)}. Ratis ignores {@code requestGroup}, but the plugin's interceptors read it. */
     public List<RaftGroupId> list(RaftGroupId requestGroup, RaftPeer server) throws IOException {
+        return listReply(requestGroup, server).getGroupIds();
+    }
+
+    /** Like {@link #list(RaftGroupId, RaftPeer)}, but returns the complete reply. */
+    public GroupListReply listReply(RaftGroupId requestGroup, RaftPeer server) throws IOException {
         GroupListReplyProto list = send(
                 server,
                 call(
@@ -121,7 +125,7 @@ public final class AdminClient {
                         callId -> new GroupListRequest(id, server.getId(), requestGroup, callId),
                         ClientProtoUtils::toGroupListRequestProto,
                         reply -> ClientProtoUtils.toGroupListReplyProto((GroupListReply) reply)));
-        return list.getGroupIdList().stream().map(ProtoUtils::toRaftGroupId).toList();
+        return ClientProtoUtils.toGroupListReply(list);
     }
 
     /** Sends one request to make {@code voters} the members of a group, and throws if it is rejected. Blocks. */

@@ -177,8 +177,12 @@ final class ApplicationGroups implements StateMachine.Registry {
 
     /** Returns true if the group has a storage root, a log or a record on this server. */
     private boolean hasStored(RaftGroupId id) throws IOException {
+        return homes.ids().contains(id) || hasLogOrRecord(id);
+    }
+
+    private boolean hasLogOrRecord(RaftGroupId id) {
         FileGroupDirectories directories = directoriesOf(GroupBeside.idOf(id));
-        return homes.ids().contains(id) || directories.hasLogDirectory() || Files.exists(directories.membersFile());
+        return directories.hasLogDirectory() || Files.exists(directories.membersFile());
     }
 
     /** See {@link FileReplicationServer#deleteFiles}. */
@@ -187,6 +191,15 @@ final class ApplicationGroups implements StateMachine.Registry {
         requireRemoved(Objects.requireNonNull(id, "id"));
         if (!hasStored(id)) {
             return;
+        }
+        // A deletion removes the record after the root, so an interrupted one passes this check.
+        if (!isForced && !hasLogOrRecord(id) && homes.hadFileGroup(id)) {
+            throw new MemberChangeException(
+                    Kind.INVALID,
+                    table.shared.self + " has the files of " + id + ", but neither their log nor their last members,"
+                            + " so it cannot tell if they are the only copy. Nothing was deleted. Start this server"
+                            + " with its Raft directories. If those are lost, save the files that you need, and call"
+                            + " forceDeleteFiles");
         }
         HostedGroup removed = HostedGroup.removed(table, homes, id);
         while (true) {

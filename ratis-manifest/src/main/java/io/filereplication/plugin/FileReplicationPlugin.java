@@ -722,7 +722,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             interceptors.add(new StartingGroupFix(local::get, local::isExpected));
             interceptors.add(new PeerDiscovery(
                     local, addresses, group -> groups.beside(group).ifPresent(GroupBeside::onInvited)));
-            interceptors.add(new Referrals(shared.properties, groups));
+            interceptors.add(new Referrals(RaftIds.peerId(shared.self), shared.properties, groups));
             interceptors.add(new HistoryGuard(groups::participation));
             interceptors.add(shared.entryArrivals);
             return interceptors;

@@ -93,13 +93,18 @@ public final class FileReplicationServer implements AutoCloseable {
 
     /**
      * Deletes the files of a group that you have removed from this server: the storage root with its trash and its
-     * unregistered files, and the log and the markers of the file group. The secret and the other groups stay. Does
-     * nothing if the group has no files here. After a failure or a crash, repeat the call.
+     * unregistered files, and the log and the markers of the file group. The secret and the other groups stay. <b>The
+     * call also empties a volume that is mounted below the storage root.</b> Does nothing if the group has no files
+     * here. After a failure or a crash, repeat the call.
      *
      * <p>The files of a group that has moved are deleted only after its present members have had all of them. The
      * server stores that proof when it gets it, and then needs no other server, unless the group returns or recalls it.
      * Without the proof, this method waits until all last known members reply that they lack the group and its
      * directory. The directories of {@code earlier_files} always stay.
+     *
+     * <p>If this server has seen the group move away, and a server with another id replies at the address of a last
+     * known member, that member counts as silent. The other server cannot reveal its id if it lacks the plugin or has
+     * release 1.2.0 or older, so this call can then delete the only copy. Those releases also ignore the id in a reply.
      *
      * <p><b>A server that has lost its disk must get a new id, or this call can delete the only copy.</b> With its old
      * id and address, that server replies like one that has deleted the group.
@@ -108,8 +113,10 @@ public final class FileReplicationServer implements AutoCloseable {
      * inside your state machine. If such a group has moved, first check that its present members have all files.
      *
      * @param timeout limits the wait, but neither the requests of one attempt nor the deletion
-     * @throws MemberChangeException of the kind {@code INVALID} if the server still has your group or its directory,
-     *     and of the kind {@code TIMED_OUT} if the files may still need this server. Nothing was deleted
+     * @throws MemberChangeException of the kind {@code INVALID} if the server still has your group or its directory, or
+     *     if Ratis's storage directories have neither the log nor the last members of these files, for example because
+     *     a volume is not mounted. Releases up to 1.2.0 delete the files in the latter case. Of the kind
+     *     {@code TIMED_OUT} if the files may still need this server. Nothing was deleted
      * @throws IOException if the storage root contains the secret or another group, or a file cannot be deleted
      * @throws IllegalStateException before {@link #start()} or after {@link #close()}
      */
@@ -119,9 +126,10 @@ public final class FileReplicationServer implements AutoCloseable {
 
     /**
      * Like {@link #deleteFiles}, for a group that was deleted while a member is permanently lost. Servers that do not
-     * reply are ignored, so <b>this call loses files if the group still lives on such a server</b>. It also deletes
-     * files whose group has moved on with another history. It still fails while this server has the group, or while a
-     * server that replies needs the files.
+     * reply, or whose address another server has taken, are ignored, so <b>this call loses files if the group still
+     * lives on such a server</b>. It also deletes files whose group has moved on with another history, and files whose
+     * log and last members are missing, although they may be the only copy. It still fails while this server has the
+     * group, or while a server that replies needs the files.
      */
     public void forceDeleteFiles(RaftGroupId id, Duration timeout) throws IOException, InterruptedException {
         Objects.requireNonNull(owned.application).deleteFiles(id, timeout, true);

@@ -3,10 +3,13 @@ package io.filereplication.plugin;
 import io.filereplication.FilePath;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.Trees;
+import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.RaftDirectory;
+import io.filereplication.membership.LogWitness;
 import io.filereplication.plugin.ControlDirectory.Description;
 import io.filereplication.setup.FileGroupDirectories;
+import io.filereplication.store.StoredJournal;
 import java.io.IOException;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
@@ -106,6 +109,12 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
         return ControlDirectory.read(directoryOf(id))
                 .filter(found -> !isOf(id, found))
                 .isPresent();
+    }
+
+    /** Returns true if a file group has used the removed group's storage root with a log. */
+    boolean hadFileGroup(RaftGroupId id) throws IOException {
+        Path root = lastRootOf(id).orElse(settingsOfRemoved(id).storageRoot());
+        return LogWitness.hasPosition(root) && StoredJournal.existsFor(RaftIds.groupId(GroupBeside.idOf(id)), root);
     }
 
     private static boolean isOf(RaftGroupId id, Description description) {

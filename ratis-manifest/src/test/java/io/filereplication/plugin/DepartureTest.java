@@ -17,7 +17,9 @@ import io.filereplication.NodeId;
 import io.filereplication.beside.ApplicationLog;
 import io.filereplication.disk.Trees;
 import io.filereplication.manifest.LogEntries;
+import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.RaftDirectory;
+import io.filereplication.membership.LogWitness;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
@@ -275,6 +277,157 @@ class DepartureTest {
 
         Trees.delete(to.member.raft().resolve(id.getUuid().toString()));
         from.server.deleteFiles(id, TIMEOUT);
+    }
+
+    /** Returns the new server, which is stopped and lacks the file "a". */
+    private Host moveWithoutFilesAndStop(Host from) throws Exception {
+        from.builder.followMembers(false);
+        Host to = new Host().start();
+        from.start().add(id, from);
+        from.put(id, "a");
+        move(from, to);
+        to.server.close();
+        return to;
+    }
+
+    @Test
+    void anotherServerAtTheAddressOfAMemberEndsTheServingButAllowsNoDeletion() throws Exception {
+        Host from = new Host(LONG);
+        Host to = moveWithoutFilesAndStop(from);
+        Host stranger = new Host(to).start();
+        from.awaitSetAside();
+
+        from.assertDeletionIsRejected(Kind.TIMED_OUT, "n2 may still have that group, and another server has its");
+
+        assertThat(new Call(from.server::close).isInterruptedAtEnd).succeedsWithin(TIMEOUT);
+        stranger.server.close();
+        from.builder.followMembers(true);
+        from.start();
+        to.start().awaitFile(id, "a");
+        from.server.deleteFiles(id, TIMEOUT);
+    }
+
+    @Test
+    void aForcedDeletionPassesAnotherServerAtTheAddressOfAMember() throws Exception {
+        Host from = new Host();
+        new Host(moveWithoutFilesAndStop(from)).start();
+        from.assertDeletionIsRejected(Kind.TIMED_OUT, "forceDeleteFiles");
+
+        from.server.forceDeleteFiles(id, TIMEOUT);
+
+        assertThat(from.home()).doesNotExist();
+    }
+
+    @Test
+    void aGroupThatIsDeletedInPlaceNeedsNoForceBesideAReusedAddress() throws Exception {
+        Host first = new Host().start();
+        Host gone = new Host().start();
+        first.add(id, first, gone);
+        gone.add(id, first, gone);
+        first.put(id, "a");
+        gone.server.close();
+        new Host(gone).start();
+
+        first.remove(id);
+        first.server.deleteFiles(id, TIMEOUT);
+
+        assertThat(first.home()).doesNotExist();
+    }
+
+    /** The founder waits for the reply of each server that its record names. */
+    @Test
+    void aGroupBootstrapsBesideTheReusedAddressOfAFormerMember() throws Exception {
+        Host former = new Host().start();
+        Host gone = new Host().start();
+        former.add(id, former);
+        former.put(id, "old");
+        move(former, gone);
+        former.awaitSetAside();
+        gone.server.close();
+        new Host(gone).start();
+
+        former.add(id, former);
+
+        former.put(id, "new");
+    }
+
+    @Test
+    void aGroupReturnsWithItsFilesBesideAReusedAddress() throws Exception {
+        Host first = new Host();
+        Host second = new Host();
+        Host gone = new Host();
+        for (Host host : hosts) {
+            host.start().add(id, first, second, gone);
+        }
+        first.put(id, "a");
+        second.awaitFile(id, "a");
+        gone.server.close();
+        new Host(gone).start();
+        first.remove(id);
+        second.remove(id);
+        first.awaitSetAside();
+        second.awaitSetAside();
+
+        first.add(id, first, second, gone);
+        second.add(id, first, second, gone);
+
+        first.awaitFile(id, "a");
+        second.put(id, "b");
+    }
+
+    @Test
+    void aServerWithoutItsRaftDirectoryDeletesFilesOnlyByForce() throws Exception {
+        Host from = new Host();
+        moveWithoutFilesAndStop(from);
+        from.server.close();
+        Trees.delete(from.member.raft());
+        // As in a server that has no control socket.
+        Files.delete(from.home().resolve("control.properties"));
+
+        from.start().assertDeletionIsRejected(Kind.INVALID, "neither their log nor their last members");
+
+        assertThat(from.home().resolve("files/a")).hasContent("a");
+        from.server.forceDeleteFiles(id, TIMEOUT);
+        assertThat(from.home()).doesNotExist();
+    }
+
+    @ParameterizedTest(name = "after the {0}")
+    @ValueSource(strings = {"log", "record"})
+    void anInterruptedDeletionCanBeRepeated(String lastStep) throws Exception {
+        Host host = new Host().start();
+        host.add(id, host);
+        host.put(id, "a");
+        host.remove(id);
+        host.awaitSetAside();
+        host.server.close();
+        Trees.delete(host.log(".removed"));
+        if (lastStep.equals("record")) {
+            Trees.delete(host.home().resolve("files"));
+            Files.delete(host.log(".members"));
+        }
+
+        host.start().server.deleteFiles(id, TIMEOUT);
+
+        assertThat(host.home()).doesNotExist();
+    }
+
+    @ParameterizedTest(name = "manifest inside: {0}")
+    @ValueSource(booleans = {false, true})
+    void aRootThatNeverHadTheLogOfAFileGroupIsDeletedWithoutForce(boolean isInside) throws Exception {
+        Host host = new Host();
+        if (isInside) {
+            host.builder.configureGroups(settings -> settings.withManifest(new Manifest(id)));
+            host.start().add(id, host);
+            await().atMost(TIMEOUT)
+                    .until(() -> LogWitness.hasPosition(host.home().resolve("files")));
+        } else {
+            host.start().add(id);
+        }
+        host.remove(id);
+
+        host.server.deleteFiles(id, TIMEOUT);
+
+        assertThat(host.home()).doesNotExist();
     }
 
     @Test
@@ -814,7 +967,23 @@ class DepartureTest {
         }
 
         Host(TimeDuration closeTimeout, TimeDuration removeTimeout) {
-            member = cluster.member("n" + (hosts.size() + 1));
+            this(cluster.member("n" + (hosts.size() + 1)), closeTimeout, removeTimeout);
+        }
+
+        /** A server with a new id and empty directories, at the addresses of a stopped one. */
+        Host(Host predecessor) {
+            this(
+                    cluster.member("new-" + predecessor.member.id())
+                            .with(peer -> peer.setAddress(
+                                            predecessor.member.peer().getAddress())
+                                    .setDataStreamAddress(
+                                            predecessor.member.peer().getDataStreamAddress())),
+                    TimeDuration.ONE_SECOND,
+                    FileReplicationConfigKeys.REMOVE_TIMEOUT_DEFAULT);
+        }
+
+        private Host(EmbeddedMember member, TimeDuration closeTimeout, TimeDuration removeTimeout) {
+            this.member = member;
             RaftProperties properties = member.properties();
             FileReplicationConfigKeys.setCloseTimeout(properties, closeTimeout);
             FileReplicationConfigKeys.setRemoveTimeout(properties, removeTimeout);
