@@ -317,6 +317,20 @@ final class Checks {
         }
     }
 
+    /** A slow catch-up may give up its change during the switch, which then still publishes these versions. */
+    void changeBegins(SimulatedNode node, List<FileEntry> files) {
+        Life life = node.life();
+        for (FileEntry file : files) {
+            if (life != null && isAwaited(life, file.path(), file.contentLsn())) {
+                seen(node)
+                        .left
+                        .computeIfPresent(
+                                file.version(),
+                                (version, step) -> world.kernel().steps());
+            }
+        }
+    }
+
     /** The checks see a manifest only between two log entries, and so miss such a version. */
     private boolean endsInItsLogEntry(FilePath path, Lsn version) {
         FileEntry after = world.log().stateAt(version.index()).entries().get(path);

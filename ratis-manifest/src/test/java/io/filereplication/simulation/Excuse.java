@@ -132,6 +132,8 @@ enum Excuse {
     PUT_AGAIN_AFTER_SHORTAGE(Check.GARBAGE_GOES_BEFORE_TRASH),
     /** A put of these bytes is running, or has just ended without an outcome. */
     EQUAL_PUT_IS_OPEN(Check.GARBAGE_GOES_BEFORE_TRASH),
+    /** A node that closes rejects its running puts before they have released their bytes. */
+    PUT_WAS_ABORTED_BY_CLOSE(Check.GARBAGE_GOES_BEFORE_TRASH),
     /** The failed put has replaced the bytes of a lost file. */
     GARBAGE_IS_LOST_VERSION(Check.GARBAGE_GOES_BEFORE_TRASH),
     /** The deletion would free nothing. */

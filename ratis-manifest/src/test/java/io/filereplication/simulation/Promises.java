@@ -414,6 +414,7 @@ final class Promises {
         return counts.excuses(Excuse.GARBAGE_CAME_AFTER_SEARCH, keptStep >= searchStep)
                 || counts.excuses(Excuse.PUT_AGAIN_AFTER_SHORTAGE, mayBeSpared(life, name))
                 || counts.excuses(Excuse.EQUAL_PUT_IS_OPEN, isBeingPut(name))
+                || counts.excuses(Excuse.PUT_WAS_ABORTED_BY_CLOSE, life.isClosing())
                 || counts.excuses(Excuse.GARBAGE_IS_LOST_VERSION, waitsForTrash(life, name))
                 || counts.excuses(
                         Excuse.GARBAGE_HAS_OTHER_NAME, !life.node().disk().isLastName(".filereplication/kept/" + name));

@@ -86,7 +86,10 @@ final class WatchedFiles extends ForwardingFiles {
         List<FilePath> paths = new ArrayList<>(removed);
         kept.forEach(file -> paths.add(file.path()));
         about(paths);
-        return super.change(kept, removed, isDue);
+        return super.change(kept, removed, () -> {
+            node.world().checks().changeBegins(node, kept);
+            return isDue.getAsBoolean();
+        });
     }
 
     @Override
