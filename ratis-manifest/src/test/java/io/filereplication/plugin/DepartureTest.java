@@ -308,6 +308,7 @@ class DepartureTest {
     }
 
     @Test
+    @Tag("long")
     void aForcedDeletionPassesAnotherServerAtTheAddressOfAMember() throws Exception {
         Host from = new Host();
         new Host(moveWithoutFilesAndStop(from)).start();
@@ -336,6 +337,7 @@ class DepartureTest {
 
     /** The founder waits for the reply of each server that its record names. */
     @Test
+    @Tag("long")
     void aGroupBootstrapsBesideTheReusedAddressOfAFormerMember() throws Exception {
         Host former = new Host().start();
         Host gone = new Host().start();
@@ -352,6 +354,7 @@ class DepartureTest {
     }
 
     @Test
+    @Tag("long")
     void aGroupReturnsWithItsFilesBesideAReusedAddress() throws Exception {
         Host first = new Host();
         Host second = new Host();
