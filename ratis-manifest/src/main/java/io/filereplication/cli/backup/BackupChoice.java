@@ -18,14 +18,14 @@ import org.jspecify.annotations.Nullable;
  * The backup that {@code restore --from} takes: the named one, or the newest one in the named directory that covers the
  * paths. If the newest one is doubtful and there is another, the user must choose.
  *
- * @param ofOtherCluster the newest backup of another cluster that the directory also has, or null
+ * @param ofOtherClusters the directory's backups of other clusters than that of {@code backup}, the oldest first
  */
-record BackupChoice(Backup backup, @Nullable Backup ofOtherCluster) {
+record BackupChoice(Backup backup, List<Backup> ofOtherClusters) {
     /** @param paths files and directories; none for all files, which only a backup without a prefix covers */
     static BackupChoice of(Path from, Collection<String> paths, Instant now) throws CommandFailure, IOException {
         Backup named = Backups.single(from);
         if (named != null) {
-            return new BackupChoice(named, null);
+            return new BackupChoice(named, List.of());
         }
         TreeMap<Path, CommandFailure> unreadable = new TreeMap<>();
         List<Backup> all = Backups.all(from, unreadable::put);
@@ -57,12 +57,22 @@ record BackupChoice(Backup backup, @Nullable Backup ofOtherCluster) {
         }
         return new BackupChoice(
                 newest,
-                newest(
-                        covering,
-                        backup -> backup.files() > 0
+                covering.stream()
+                        .filter(backup -> backup.files() > 0
                                 && !backup.history().isEmpty()
                                 && !newest.history().isEmpty()
-                                && !backup.history().equals(newest.history())));
+                                && !backup.history().equals(newest.history()))
+                        .toList());
+    }
+
+    /** Fails if the choice has passed over a backup of the cluster that is restored, which has this history. */
+    void requireNoOwnBackupLoses(String history, Instant now) throws CommandFailure {
+        Backup own = newest(ofOtherClusters, other -> other.history().equals(history));
+        if (own != null) {
+            throw ExitCode.USAGE.because("The newest backup, " + backup.directory() + ", is of another cluster, and "
+                    + own.directory() + " is of this one: " + StoredBackups.describe(own, now)
+                    + ". Nothing was done: name one of them with --from");
+        }
     }
 
     private static @Nullable Backup newest(List<Backup> backups, Predicate<Backup> condition) {

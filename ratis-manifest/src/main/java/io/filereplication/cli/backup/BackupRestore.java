@@ -5,6 +5,7 @@ import io.filereplication.FilePath;
 import io.filereplication.cli.change.ChangeSplitter;
 import io.filereplication.cli.change.ChangeStep;
 import io.filereplication.cli.change.Commit;
+import io.filereplication.cli.console.ArgumentCheck;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.Spool;
@@ -81,12 +82,19 @@ final class BackupRestore {
 
     int run(Commit commit) throws CommandFailure, IOException {
         Instant now = Instant.now();
+        // With no files, the request only makes the node's manifest current, and returns its history.
+        Set<ByteString> unused = lacking();
+        choice.requireNoOwnBackupLoses(history, now);
         streams.notice("Using the backup " + backup.directory() + ": " + StoredBackups.describe(backup, now));
-        Backup other = choice.ofOtherCluster();
-        if (other != null) {
+        List<Backup> foreign = choice.ofOtherClusters();
+        if (!foreign.isEmpty()) {
+            Backup other = foreign.get(foreign.size() - 1);
             streams.notice("The older backup " + other.directory() + " is of another cluster: "
                     + StoredBackups.describe(other, now));
         }
+        // By the time of a repetition, the newest backup may be one of the half-restored cluster.
+        commit.adviseOnInterruption(command.howToContinue(
+                ArgumentCheck.forShell(List.of("--from", backup.directory().toString()))));
         int code;
         try (ChangeSplitter splitter = ChangeSplitter.inSafeOrder();
                 Spool<ChangeStep> puts = Spool.inOrder(ChangeStep.CODEC);
@@ -121,8 +129,6 @@ final class BackupRestore {
 
     private void compare(Spool.Sink<ChangeStep> puts, Spool<ChangeStep> deletes, Spool<FileLife> deleted)
             throws CommandFailure, IOException {
-        // With no files, the request only makes the node's manifest current.
-        confirm(puts);
         source.compareWithNode(command, warning::ignore, step -> {
             switch (step.action()) {
                 case NEW, CHANGED -> restore(step, puts);
@@ -270,7 +276,7 @@ final class BackupRestore {
         if (!history.isEmpty() && !history.equals(backup.history())) {
             return "the backup is of another cluster";
         }
-        return choice.ofOtherCluster() == null ? null : "the directory has backups of several clusters";
+        return choice.ofOtherClusters().isEmpty() ? null : "the directory has backups of several clusters";
     }
 
     private void summarize() throws CommandFailure {

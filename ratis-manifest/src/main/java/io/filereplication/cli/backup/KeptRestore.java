@@ -2,10 +2,10 @@ package io.filereplication.cli.backup;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.cli.backup.KeptVersions.Version;
 import io.filereplication.cli.change.ChangeSplitter;
 import io.filereplication.cli.change.ChangeStep;
 import io.filereplication.cli.change.Commit;
-import io.filereplication.cli.console.ArgumentCheck;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
@@ -22,12 +22,13 @@ import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
+import java.util.function.BinaryOperator;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -39,6 +40,10 @@ final class KeptRestore {
     /** Removals that are further apart are undone together only if the user says how far to go back. */
     private static final Duration MAX_UNBOUNDED_SPAN = Duration.ofMinutes(10);
 
+    private static final int MAX_NAMED_CHOICES = 20;
+    private static final Comparator<Version> BY_REMOVAL = Comparator.comparing(Version::at)
+            .thenComparing(version -> version.entry().contentLsn());
+
     private final RestoreCommand command;
     private final Streams streams;
     private final RestoredPaths paths;
@@ -49,6 +54,14 @@ final class KeptRestore {
 
     private final Set<String> unrestored;
     private long replacedStay;
+    /** Paths whose registered version already is the one that {@code --as-of} asks for. */
+    private long oldEnough;
+    /** Paths for which {@code --as-of} finds no version. */
+    private long undecided;
+    /** Paths that get the last of several versions. */
+    private long choices;
+    /** The last removal of a version that loses such a choice. */
+    private Instant lastPassedOver = Instant.MIN;
 
     KeptRestore(RestoreCommand command, RestoredPaths paths, CompactionWarning warning, Instant now)
             throws CommandFailure {
@@ -78,11 +91,16 @@ final class KeptRestore {
             if (listed == null) {
                 return runOnOlderNode(removals, commit);
             }
-            requireUnregistered();
+            checkNamedFiles();
+            reportChoices();
             checkRemovals(removals, listed, commit);
+            RemovalTimeline.Span all = removals.span(listed, path -> true);
+            if (all != null) {
+                commit.adviseOnInterruption(howToContinue(all));
+            }
             int code = command.dryRun ? Commit.preview(splitter, command) : commit.runAll(splitter, command);
             report();
-            if (!unrestored.isEmpty() || !outdated.isEmpty()) {
+            if (!unrestored.isEmpty() || !outdated.isEmpty() || undecided > 0) {
                 return ExitCode.NOT_FOUND.number();
             }
             return code == ExitCode.OK.number() ? listed.getCode() : code;
@@ -97,7 +115,7 @@ final class KeptRestore {
         for (String path : paths.named()) {
             commit.add(ChangeStep.restoreDeleted(Paths.file(path), command.replace));
             KeptVersions versions = new KeptVersions(ofPath -> {
-                KeptVersions.Version last = ofPath.get(ofPath.size() - 1);
+                Version last = ofPath.get(ofPath.size() - 1);
                 if (last.entry().path().value().equals(path)) {
                     removals.add(last);
                 }
@@ -130,41 +148,126 @@ final class KeptRestore {
         return done;
     }
 
-    private void choose(List<KeptVersions.Version> ofPath, ChangeSplitter splitter, RemovalTimeline removals)
+    private void choose(List<Version> ofPath, ChangeSplitter splitter, RemovalTimeline removals)
             throws CommandFailure, IOException {
         FilePath path = ofPath.get(0).entry().path();
-        KeptVersions.Version chosen = ofPath.stream()
-                .filter(this::isWanted)
-                .max(Comparator.comparing(KeptVersions.Version::at)
-                        .thenComparing(version -> version.entry().contentLsn()))
-                .orElse(null);
-        if (!paths.match(path) || chosen == null || outdated.contains(path)) {
+        if (!paths.match(path) || outdated.contains(path)) {
             return;
         }
-        boolean isNamed = paths.named().contains(path.value());
+        List<Version> sorted = ofPath.stream().sorted(BY_REMOVAL).toList();
+        List<Version> wanted = command.asOf == null
+                ? sorted.stream().filter(this::isWanted).toList()
+                : versionAsOf(command.asOf, sorted).stream().toList();
+        if (wanted.isEmpty()) {
+            return;
+        }
+        Version chosen = wanted.get(wanted.size() - 1);
         FileEntry present = chosen.present();
         if (present != null && !command.replace) {
-            if (isNamed) {
+            if (paths.named().contains(path.value())) {
                 throw registered(present, "add --replace");
             }
             replacedStay++;
             return;
         }
+        if (wanted.size() > 1) {
+            noteChoice(wanted);
+        }
         removals.add(chosen);
         if (present != null) {
             warning.ignore(present);
         }
-        for (FilePath above = path.parent(); above != null; above = above.parent()) {
-            unrestored.remove(above.value() + "/");
-        }
-        unrestored.remove(path.value());
+        settle(path);
         if (command.dryRun) {
-            command.printPlan(path, present == null ? "restored" : "replaced");
+            printPlan(chosen, ofPath.size() > 1);
         }
         splitter.add(ChangeStep.restoreKept(chosen.entry(), present));
     }
 
-    private boolean isWanted(KeptVersions.Version version) {
+    /**
+     * Returns the version that the path had at {@code time}, unless the path stays as it is. The trash does not record
+     * when a version reached its path, so the first version that was removed since then must also be the oldest one. A
+     * restored file keeps its creation time, which is why a repetition leaves it alone.
+     */
+    private Optional<Version> versionAsOf(Instant time, List<Version> sorted) {
+        List<Version> removedSince =
+                sorted.stream().filter(version -> !version.at().isBefore(time)).toList();
+        if (removedSince.isEmpty()) {
+            return Optional.empty();
+        }
+        Version candidate = removedSince.get(0);
+        FilePath path = candidate.entry().path();
+        Instant createdBy = removedSince.stream()
+                .map(version -> version.entry().createdAt())
+                .reduce(time, BinaryOperator.minBy(Comparator.naturalOrder()));
+        FileEntry present = candidate.present();
+        if (present != null && !present.createdAt().isAfter(createdBy)) {
+            oldEnough++;
+            settle(path);
+            return Optional.empty();
+        }
+        if (!isWanted(candidate)) {
+            // The path has not changed before --removed-until.
+            return Optional.empty();
+        }
+        if (candidate.entry().createdAt().isAfter(createdBy)) {
+            undecided++;
+            settle(path);
+            streams.notice(path + " is not restored: it did not exist at " + time
+                    + ", or this node cannot tell which version it had");
+            if (command.output.json) {
+                Commit.print(ChangeStep.bytes(path), PathOutcome.NOT_KEPT, command);
+            }
+            return Optional.empty();
+        }
+        return Optional.of(candidate);
+    }
+
+    /** Notes that the arguments that select {@code path} have a result. */
+    private void settle(FilePath path) {
+        for (FilePath above = path.parent(); above != null; above = above.parent()) {
+            unrestored.remove(above.value() + "/");
+        }
+        unrestored.remove(path.value());
+    }
+
+    private void noteChoice(List<Version> wanted) {
+        Version chosen = wanted.get(wanted.size() - 1);
+        Instant passedOver = wanted.get(wanted.size() - 2).at();
+        lastPassedOver = passedOver.isAfter(lastPassedOver) ? passedOver : lastPassedOver;
+        if (++choices <= MAX_NAMED_CHOICES) {
+            streams.notice(chosen.entry().path() + " has " + wanted.size()
+                    + " versions to choose from, and the last one is " + describe(chosen));
+        }
+    }
+
+    private void reportChoices() {
+        if (choices > 0) {
+            streams.notice("For " + Amounts.files(choices) + ", this restore takes the last of several versions, as"
+                    + " --dry-run shows. To get the versions from before a mistake, use --as-of TIME");
+        }
+    }
+
+    /** Like {@code --list}, the line omits the version if the path has no other. */
+    private void printPlan(Version chosen, boolean hasOtherVersions) {
+        FileEntry entry = chosen.entry();
+        boolean isReplaced = chosen.present() != null;
+        String action = isReplaced ? "replaced" : "restored";
+        command.report(
+                RestoreCommand.plan(entry.path(), action)
+                        .put("version", entry.contentLsn().toString())
+                        .put("deleted_at", chosen.at().toString()),
+                entry.path() + " would be " + action
+                        + (isReplaced || hasOtherVersions ? " with " + describe(chosen) : ""));
+    }
+
+    private static String describe(Version version) {
+        FileEntry entry = version.entry();
+        return "version " + entry.contentLsn() + " (" + Amounts.size(entry.sizeBytes()) + ", removed at " + version.at()
+                + ")";
+    }
+
+    private boolean isWanted(Version version) {
         return (command.version == null
                         || version.entry().contentLsn().toString().equals(command.version))
                 && (command.since == null || !version.at().isBefore(now.minus(command.since)))
@@ -175,23 +278,23 @@ final class KeptRestore {
     private void checkRemovals(RemovalTimeline removals, DoneProto listed, Commit commit)
             throws CommandFailure, IOException {
         RemovalTimeline.Span span = removals.span(listed, path -> !paths.named().contains(path.value()));
-        if (span != null && command.since == null && command.removedFrom == null) {
-            requireShort(span, commit);
+        if (span != null && !command.hasLowerBound()) {
+            requireShort(span);
         }
         String wayOut = "'fr restore --list' shows each removal, and marks those that look like a compaction";
         if (span != null && !span.first().equals(span.last())) {
-            wayOut += ". " + howToUndo(span.last(), commit);
+            wayOut += ". " + howToUndo(span.last());
         }
         removals.forEach(listed, item -> warning.addRestored(item.file()));
         warning.check(wayOut, commit.consent);
     }
 
-    private void requireShort(RemovalTimeline.Span span, Commit commit) throws CommandFailure {
+    private void requireShort(RemovalTimeline.Span span) throws CommandFailure {
         if (span.first().from().plus(MAX_UNBOUNDED_SPAN).isBefore(span.last().until())) {
             throw ExitCode.REFUSED.because("These " + span.files() + " files were deleted or replaced between "
                     + age(span.first().from()) + " and " + age(span.last().until())
                     + " ago, and some of these changes may have been intended. Nothing was done: see 'fr restore --list', and say how far"
-                    + " to go back with --removed-from or --since. " + howToUndo(span.last(), commit));
+                    + " to go back with --removed-from, --since or --as-of. " + howToUndo(span.last()));
         }
     }
 
@@ -199,34 +302,48 @@ final class KeptRestore {
         return Amounts.millis(Math.max(0, Duration.between(time, now).toMillis()));
     }
 
-    /** The command names the node, because each member records its own times. */
-    private String howToUndo(RemovalTimeline.Removal last, Commit commit) {
-        List<String> words = new ArrayList<>(command.node.arguments());
-        words.addAll(commit.arguments());
-        if (command.replace) {
-            words.add("--replace");
-        }
-        if (paths.named().stream().anyMatch(path -> path.startsWith("-"))) {
-            words.add("--");
-        }
-        words.addAll(paths.named());
+    private String howToUndo(RemovalTimeline.Removal last) {
         return "To undo only the last removal (" + Amounts.files(last.files())
-                + "), check that it is not a compaction, and use this command instead: fr restore " + last.bounds()
-                + " " + ArgumentCheck.forShell(words);
+                + "), check that it is not a compaction, and use this command instead: "
+                + command.commandLine(last.bounds());
     }
 
-    private void requireUnregistered() throws CommandFailure, IOException {
-        for (String path : unrestored) {
+    /**
+     * Each replaced file becomes the last version of its path, so the same command would bring it back. Absolute bounds
+     * exclude that version, but not the earlier ones between them.
+     */
+    private String howToContinue(RemovalTimeline.Span all) {
+        if (command.asOf != null) {
+            String until = command.removedUntil == null ? "" : " --removed-until " + command.removedUntil;
+            return command.howToContinue("--as-of " + command.asOf + until);
+        }
+        Instant from = all.first().from();
+        if (command.replace && !lastPassedOver.isBefore(from)) {
+            return "It is unsafe to repeat this command after an interruption, because restored files would get other"
+                    + " versions: use --as-of, or undo one removal of 'fr restore --list' at a time";
+        }
+        return command.howToContinue(
+                new RemovalTimeline.Removal(from, all.last().until(), all.files()).bounds());
+    }
+
+    /** Handles the named files that are registered, and for which no version was chosen. */
+    private void checkNamedFiles() throws CommandFailure, IOException {
+        for (String path : List.copyOf(unrestored)) {
             if (RestoredPaths.isDirectory(path) || command.version != null || outdated.contains(Paths.file(path))) {
                 continue;
             }
             try (RegisteredFiles files = command.registeredFiles()) {
-                files.list(path, null, 1, page -> {
-                    if (page.get(0).path().value().equals(path)) {
-                        throw registered(
-                                page.get(0), "this node keeps no earlier version, so try another node or a backup");
-                    }
-                });
+                FileEntry present = files.file(Paths.file(path));
+                if (present == null) {
+                    continue;
+                }
+                if (command.asOf == null) {
+                    throw registered(present, "this node keeps no earlier version, so try another node or a backup");
+                }
+                if (!present.createdAt().isAfter(command.asOf)) {
+                    oldEnough++;
+                    settle(present.path());
+                }
             }
         }
     }
@@ -248,13 +365,22 @@ final class KeptRestore {
                     + " with an earlier version " + (replacedStay == 1 ? "stays as it is" : "stay as they are")
                     + ": --replace restores that version");
         }
+        if (oldEnough > 0) {
+            streams.notice("The registered version of " + Amounts.files(oldEnough) + " stays, because it is the oldest"
+                    + " one since " + command.asOf
+                    + ". If a move has put it there, choose another with --from-version");
+        }
+        if (undecided > 0) {
+            streams.notice("No version was chosen for " + Amounts.files(undecided)
+                    + ": see 'fr restore --list', and choose with --from-version");
+        }
         for (String path : unrestored) {
             if (command.version != null) {
                 streams.notice("This node keeps no version " + command.version + " of " + path
                         + ": 'fr restore --list' shows the versions that it keeps");
             } else if (paths.lacksSlash(path)) {
                 streams.notice(path + " was a directory: write " + path + "/ to restore its files");
-            } else if (!command.output.json && (command.removedFrom != null || command.removedUntil != null)) {
+            } else if (!command.output.json && command.hasAbsoluteBound()) {
                 streams.notice("This node has nothing to restore for " + path + " within these bounds."
                         + " Each member records its own times: take them from 'fr restore --list' on this node");
             } else {

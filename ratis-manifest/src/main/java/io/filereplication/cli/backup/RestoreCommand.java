@@ -2,6 +2,7 @@ package io.filereplication.cli.backup;
 
 import io.filereplication.FilePath;
 import io.filereplication.cli.change.Commit;
+import io.filereplication.cli.console.ArgumentCheck;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.node.control.CommandFailure;
@@ -29,12 +30,14 @@ import picocli.CommandLine.Parameters;
         description = {
             "Registers deleted or replaced files again, each with its previous content. Up to 10,000 files form one atomic change.",
             "Every node keeps such files in its trash, by default for a day and in up to a tenth of its disk.",
+            "If a path has several versions, the last one within the bounds is restored, unless you give --as-of.",
+            "A large restore makes several changes. Before the first one, it prints how to continue after an"
+                    + " interruption, because the same command may then choose other versions or another backup.",
             "With --from, restores the files of a backup, with their attributes and times, and checks the SHA-256 of each. "
                     + "This includes registered files whose bytes the node has lost.",
             "If a file in the backup is damaged, the command skips it, deletes nothing, and exits with 3. A"
-                    + " large restore proceeds like 'fr sync', and can be repeated. It needs about 700 bytes for each"
-                    + " file in $TMPDIR, or twice as much with --delete.",
-            "To restore a directory from the trash, give --removed-from or --since if its removals are more"
+                    + " large restore needs about 700 bytes for each file in $TMPDIR, or twice as much with --delete.",
+            "To restore a directory from the trash, give --removed-from, --since or --as-of if its removals are more"
                     + " than ten minutes apart.",
             "The command warns, and asks on a terminal, if it may put files beside a newer file that has replaced"
                     + " them, as after a compaction."
@@ -69,6 +72,19 @@ public final class RestoreCommand extends ControlCommand {
     String version;
 
     @Option(
+            names = "--as-of",
+            paramLabel = "TIME",
+            description = {
+                "Gives each file that was deleted or replaced since this time the version that it had then. Add"
+                        + " --replace for overwritten files. Nothing is deleted, and a repetition changes no restored"
+                        + " file. If a path has no such version, the command names it, and exits with 3.",
+                "This undoes no move. It may choose wrongly if a content has returned to its path, or if the right"
+                        + " version has left the trash, so try --dry-run first."
+            })
+    @Nullable
+    Instant asOf;
+
+    @Option(
             names = "--since",
             paramLabel = "DURATION",
             description = "Restores only the files that were deleted or replaced within this time, such as 30m.")
@@ -95,7 +111,8 @@ public final class RestoreCommand extends ControlCommand {
             names = "--from",
             paramLabel = "DIRECTORY",
             description =
-                    "A backup, or a directory of backups to use the newest one. Without PATH, all files of the backup are restored.")
+                    "A backup, or a directory of backups to use the newest one. If that is of another cluster and an older one"
+                            + " is of this cluster, you must name one. Without PATH, all files of the backup are restored.")
     private @Nullable Path from;
 
     @Option(
@@ -116,7 +133,10 @@ public final class RestoreCommand extends ControlCommand {
             description = "Allows --delete if the backup is empty, may be incomplete, or is from another cluster.")
     boolean force;
 
-    @Option(names = "--dry-run", description = "Only lists the files that would be restored and deleted.")
+    @Option(
+            names = "--dry-run",
+            description =
+                    "Only lists the files that would be restored, with their versions, and those that would be deleted.")
     boolean dryRun;
 
     @Mixin
@@ -147,7 +167,7 @@ public final class RestoreCommand extends ControlCommand {
         String mistake = null;
         if (list != null && (from != null || selectsVersions() || dryRun)) {
             mistake =
-                    "--list is for the versions that a node keeps, and takes none of --from, --from-version, --since, --removed-from, --removed-until and --dry-run."
+                    "--list is for the versions that a node keeps, and takes none of --from, --from-version, --as-of, --since, --removed-from, --removed-until and --dry-run."
                             + " 'fr backup DIRECTORY --list' lists backups";
         } else if (from == null && (to != null || delete)) {
             mistake = "--to and --delete are for a backup: add --from DIRECTORY";
@@ -158,7 +178,11 @@ public final class RestoreCommand extends ControlCommand {
             mistake = "Name the files to restore, or give --list alone to see what can be restored";
         } else if (from != null && selectsVersions()) {
             mistake =
-                    "--from-version, --since, --removed-from and --removed-until are for the versions that a node keeps: leave out either these options or --from";
+                    "--from-version, --as-of, --since, --removed-from and --removed-until are for the versions that a node keeps: leave out either these options or --from";
+        } else if (asOf != null && (version != null || since != null || removedFrom != null)) {
+            mistake = "--as-of chooses the versions by itself: leave out --from-version, --since and --removed-from";
+        } else if (asOf != null && removedUntil != null && asOf.isAfter(removedUntil)) {
+            mistake = "--as-of " + asOf + " is after --removed-until " + removedUntil + ": exchange them";
         } else if (removedFrom != null && removedUntil != null && removedFrom.isAfter(removedUntil)) {
             mistake = "--removed-from " + removedFrom + " is after --removed-until " + removedUntil + ": exchange them";
         } else if (force && !delete) {
@@ -171,12 +195,54 @@ public final class RestoreCommand extends ControlCommand {
 
     /** Returns true if an option chooses among the versions that the node keeps. */
     boolean selectsVersions() {
-        return version != null || since != null || removedFrom != null || removedUntil != null;
+        return version != null || since != null || hasAbsoluteBound();
+    }
+
+    boolean hasLowerBound() {
+        return asOf != null || since != null || removedFrom != null;
+    }
+
+    boolean hasAbsoluteBound() {
+        return asOf != null || removedFrom != null || removedUntil != null;
+    }
+
+    String howToContinue(String selection) {
+        return "To continue after an interruption, use this command: " + commandLine(selection);
+    }
+
+    /**
+     * Returns this command for a shell, with {@code selection} in place of the options that select versions or a
+     * backup. It names the node, because each member records its own times.
+     */
+    String commandLine(String selection) {
+        List<String> words = new ArrayList<>(node.arguments());
+        words.addAll(commit.arguments());
+        if (to != null) {
+            words.addAll(List.of("--to", to));
+        }
+        if (replace) {
+            words.add("--replace");
+        }
+        if (delete) {
+            words.add("--delete");
+        }
+        if (force) {
+            words.add("--force");
+        }
+        if (paths.stream().anyMatch(path -> path.startsWith("-"))) {
+            words.add("--");
+        }
+        words.addAll(paths);
+        return "fr restore " + selection + " " + ArgumentCheck.forShell(words);
     }
 
     /** Prints a step of a dry run. {@code action} completes "would be". */
     void printPlan(FilePath path, String action) {
-        report(Json.of("path", path.value()).put("would_be", action), path + " would be " + action);
+        report(plan(path, action), path + " would be " + action);
+    }
+
+    static Json plan(FilePath path, String action) {
+        return Json.of("path", path.value()).put("would_be", action);
     }
 
     private int list(String prefix) throws CommandFailure, IOException {

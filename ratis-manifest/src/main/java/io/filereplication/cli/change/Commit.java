@@ -48,6 +48,7 @@ public final class Commit {
     private final ChangeProto.Builder change = ChangeProto.newBuilder();
     private final List<ChangeStep> operations = new ArrayList<>();
     private boolean isLossChecked;
+    private @Nullable String howToContinue;
 
     /** Adds a step to the change that {@link #run} makes. */
     public void add(ChangeStep operation) throws CommandFailure {
@@ -82,6 +83,14 @@ public final class Commit {
     /** The arguments with which another command makes as many copies. */
     public List<String> arguments() {
         return copies == null ? List.of() : List.of("--copies", copies.toString());
+    }
+
+    /**
+     * Sets the advice of a command that cannot simply be run again. {@link #runAll} prints it before the first of
+     * several changes, because a killed command cannot, and again after a failure.
+     */
+    public void adviseOnInterruption(String advice) {
+        howToContinue = advice;
     }
 
     /**
@@ -172,6 +181,9 @@ public final class Commit {
         if (!splitter.isOneChange()) {
             command.streams.notice(
                     splitter.size() + " files do not fit into one change, so this command makes several");
+            if (howToContinue != null) {
+                command.streams.notice(howToContinue);
+            }
         }
         int code = ExitCode.OK.number();
         long done = 0;
@@ -236,11 +248,11 @@ public final class Commit {
         }
     }
 
-    private static CommandFailure unfinished(CommandFailure failure, long done, long files) {
+    private CommandFailure unfinished(CommandFailure failure, long done, long files) {
         ExitCode code = failure.code() == ExitCode.UNKNOWN ? ExitCode.UNKNOWN : ExitCode.FAILED;
         return code.because(
-                done + " of " + files + " files were done before this failure: " + failure.getMessage()
-                        + ". Run the command again for the rest",
+                done + " of " + files + " files were done before this failure: " + failure.getMessage() + ". "
+                        + Objects.requireNonNullElse(howToContinue, "Run the command again for the rest"),
                 failure);
     }
 

@@ -259,6 +259,70 @@ class BackupCommandsTest {
         assertThat(fr("restore", "--from", empty).succeeds().err()).contains("0 files");
     }
 
+    /** Writes a backup, and makes it one of the cluster with this history. */
+    private Path foreignBackup(String prefix, String year, String history) throws IOException {
+        Path backup = Files.move(backUp(prefix), backups.resolve(year + "-01-01T00-00-00Z.prefix"));
+        Path list = backup.resolve(".filereplication/files");
+        Files.delete(backup.resolve(".filereplication/files.sha256"));
+        Files.writeString(list, Files.readString(list).replace("\"history\":\"", "\"history\":\"" + history));
+        return backup;
+    }
+
+    @Test
+    void aNewerBackupOfAnotherClusterDoesNotWinOverThisClustersBackup() throws Exception {
+        put("shared/a", "ours");
+        Path own = Files.move(backUp("shared/"), backups.resolve("2020-01-01T00-00-00Z.prefix"));
+        put("shared/a", "theirs");
+        foreignBackup("shared/", "2021", "second");
+        Path newest = foreignBackup("shared/", "2022", "third");
+        fr("rm", "shared/a").succeeds();
+
+        fails(fr("restore", "--from", backups, "shared/"), ExitCode.USAGE, own + " is of this one", newest.toString());
+        assertThat(paths("shared/")).isEmpty();
+        fr("restore", "--from", own).succeeds();
+        assertThat(get("shared/a")).isEqualTo("ours");
+
+        // A new cluster has no backup of its own.
+        Files.move(own, backups.resolve("aside"));
+        fr("restore", "--from", backups, "shared/", "--replace").succeeds();
+        assertThat(get("shared/a")).isEqualTo("theirs");
+    }
+
+    @Test
+    void asOfUndoesAJobAndARepetitionChangesNothing() {
+        List.of("job/twice", "job/once", "job/moved", "job/deleted", "job/again", "job/untouched")
+                .forEach(path -> put(path, "good"));
+        put("job/twice", "wrong 1");
+        put("job/twice", "wrong 2");
+        put("job/once", "wrong");
+        put("job.tmp", "wrong");
+        fr("mv", "-f", "job.tmp", "job/moved").succeeds();
+        fr("rm", "job/deleted", "job/again").succeeds();
+        put("job/again", "wrong");
+        fr("rm", "job/again").succeeds();
+        fr("catch-up").succeeds();
+        String firstHeading = fr("restore", "--list", "job/").succeeds().err().split("--removed-from ", -1)[1];
+        String asOf = "--as-of=" + firstHeading.split(" ", -1)[0];
+
+        // An interrupted run has finished these paths.
+        fr("restore", "job/twice", "job/deleted", "--replace", asOf).succeeds();
+        Said rest = fr("restore", "job/", "--replace", "--json", asOf).succeeds();
+
+        assertThat(rest.json())
+                .extracting(entry -> entry.get("path").getAsString())
+                .containsExactlyInAnyOrder("job/again", "job/moved", "job/once");
+        assertThat(paths("job/")).hasSize(6).allMatch(path -> get(path).equals("good"));
+        String entries = fr("ls", "job/", "--json").out();
+        assertThat(fr("restore", "job/", "job/deleted", "--replace", asOf)
+                        .succeeds()
+                        .err())
+                .contains("of 5 files stays");
+        assertThat(fr("ls", "job/", "--json").out()).isEqualTo(entries);
+
+        put("job/new", "later");
+        fails(fr("restore", "job/new", "--replace", asOf), ExitCode.NOT_FOUND, "nothing to restore for job/new");
+    }
+
     @Test
     void keepPrunesAfterTheBackup() throws Exception {
         put("keep/a", "1");

@@ -9,7 +9,10 @@ import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.cli.Said;
+import io.filereplication.manifest.Change;
 import io.filereplication.manifest.ManifestCodec;
+import io.filereplication.node.backup.Backup;
+import io.filereplication.node.backup.BackupList;
 import io.filereplication.node.control.ControlSocket;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.MessageChannel;
@@ -32,6 +35,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.FutureTask;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -56,6 +60,7 @@ class KeptRestoreTest {
     private final List<FileEntry> registered = new ArrayList<>();
     private boolean listsVersions = true;
     private int listedEntries;
+    private int acceptedChanges = Integer.MAX_VALUE;
 
     @TempDir
     Path directory;
@@ -116,6 +121,8 @@ class KeptRestoreTest {
         ReplyProto.Builder last = ReplyProto.newBuilder().setDone(done);
         if (request.hasList()) {
             channel.send(page(request.getList()));
+        } else if (request.hasChange() && acceptedChanges-- <= 0) {
+            last.getFailureBuilder().setCode(ExitCode.UNKNOWN.number());
         } else if (request.hasVersions() && !listsVersions) {
             last.getFailureBuilder().setCode(ExitCode.USAGE.number());
         } else if (request.hasVersions() || request.hasDeleted()) {
@@ -283,8 +290,192 @@ class KeptRestoreTest {
                         " --copies 3 --replace -- '-it'\\''s/'");
     }
 
+    /**
+     * Returns the versions of a path. {@code removed} has a word "created-removed" for each, and all times are minutes
+     * after noon.
+     */
+    private static ReplyProto history(String path, String removed, @Nullable Integer registeredCreated) {
+        ReplyProto.Builder reply = ReplyProto.newBuilder();
+        for (String version : removed.split(" ", -1)) {
+            String[] times = version.split("-", -1);
+            DeletedFileProto.Builder file = reply.getDeletedBuilder()
+                    .addFilesBuilder()
+                    .setEntry(ManifestCodec.message(entry(path, minute(Integer.parseInt(times[0])), 1)))
+                    .setAtMillis(minute(Integer.parseInt(times[1])).toEpochMilli());
+            if (registeredCreated != null) {
+                file.setPresent(ManifestCodec.message(entry(path, minute(registeredCreated), 1)));
+            }
+        }
+        return reply.build();
+    }
+
+    private static Instant minute(int minutes) {
+        return NOON.plus(Duration.ofMinutes(minutes));
+    }
+
+    @ParameterizedTest(name = "{0}")
+    @CsvSource({
+        "overwritten twice, 0-5 5-20 20-40, 40, 20",
+        "the time is that of a heading, 5-10 9-20, 20, 10",
+        "created at the time, 10-20, 20, 20",
+        "deleted and put and deleted, 5-20 30-40, , 20",
+        "replaced by the move of a newer file, 5-20, 8, 20",
+        "the first two versions have one creation time, 5-20 5-30, 30, 20",
+        "the last writer's clock is a little behind, 5-20 20-30, 7, 20"
+    })
+    void asOfRestoresTheFirstVersionThatWasRemovedSince(
+            String name, String removed, @Nullable Integer registeredCreated, int removal) throws Exception {
+        Said said = plan(
+                List.of(history("d/a", removed, registeredCreated)),
+                "d/",
+                "--replace",
+                "--json",
+                "--as-of=" + minute(10));
+
+        assertThat(said.succeeds().json())
+                .as(name)
+                .extracting(line -> line.get("deleted_at").getAsString())
+                .containsExactly(minute(removal).toString());
+        assertThat(said.err()).isEmpty();
+    }
+
+    @ParameterizedTest(name = "{0}")
+    @CsvSource({
+        "restored before, 20-40 40-50, 5",
+        "restored before with the time of a heading, 9-20 20-50, 5",
+        "restored before and its replacement is beyond the upper bound, 9-70, 5",
+        "replaced by the move of an older file, 5-20, 2",
+        "the writer's clock is far behind, 5-20, 4",
+        "a tie, 5-20, 5"
+    })
+    void asOfLeavesARegisteredVersionThatIsTheOldest(String name, String removed, int registeredCreated)
+            throws Exception {
+        Said said = plan(
+                List.of(history("a", removed, registeredCreated)),
+                "a",
+                "--replace",
+                "--as-of=" + minute(10),
+                "--removed-until=" + minute(60));
+
+        assertThat(said.succeeds().out()).as(name).isEmpty();
+        assertThat(said.err()).contains("of 1 file stays", "--from-version");
+    }
+
+    @ParameterizedTest(name = "{0}")
+    @CsvSource({
+        "created after the time, 15-20, 20",
+        "created and deleted after the time, 15-20, ",
+        "an older file was moved here and overwritten, 5-20 2-30, 30",
+        "the first writer's clock is ahead, 25-20, 20"
+    })
+    void asOfNamesAPathForWhichItCannotChoose(String name, String removed, @Nullable Integer registeredCreated)
+            throws Exception {
+        List<ReplyProto> versions = List.of(history("d/a", removed, registeredCreated), history("d/b", "5-20", null));
+
+        Said said = plan(versions, "d/", "--replace", "--as-of=" + minute(10));
+
+        assertThat(said.code()).as(name).isEqualTo(ExitCode.NOT_FOUND.number());
+        assertThat(said.out().lines()).containsExactly("d/b would be restored");
+        assertThat(said.err()).contains("d/a is not restored");
+    }
+
+    @Test
+    void asOfIsALowerBoundBesideWhichTheOtherOptionsWork() throws Exception {
+        List<ReplyProto> versions = List.of(
+                history("d/early", "0-5", null),
+                history("d/first", "0-20", null),
+                history("d/late", "0-90", null),
+                history("d/replaced", "0-20", 20),
+                history("d/second", "0-60", null));
+
+        Said said = plan(versions, "d/", "--as-of=" + minute(10), "--removed-until=" + minute(60));
+
+        assertThat(said.succeeds().out().lines())
+                .containsExactly("d/first would be restored", "d/second would be restored");
+        assertThat(said.err()).contains("--replace restores that version");
+        assertThat(plan(versions, "d/", "--as-of=" + minute(91)).code()).isEqualTo(ExitCode.NOT_FOUND.number());
+        assertThat(plan(COMPACTION_AND_MISTAKE, "d/", "--as-of=" + NOON).err())
+                .contains("d/merged (1 B) is restored too");
+    }
+
+    @Test
+    void aChoiceAmongSeveralVersionsIsNamed() throws Exception {
+        List<ReplyProto> versions = List.of(history("a", "0-5 5-20", 20));
+        String last = "version " + entry("a", minute(5), 1).contentLsn() + " (1 B, removed at " + minute(20) + ")";
+
+        Said said = plan(versions, "a", "--replace").succeeds();
+
+        assertThat(said.out().lines()).containsExactly("a would be replaced with " + last);
+        assertThat(said.err()).contains("a has 2 versions", last, "--as-of");
+        assertThat(plan(versions, "a", "--replace", "--removed-from=" + minute(6))
+                        .succeeds()
+                        .err())
+                .isEmpty();
+    }
+
+    /** Restores more files than one change has. The node fails at the second change. */
+    private List<String> interrupted(String versionsOfOnePath, String... bounds) throws Exception {
+        List<ReplyProto> versions = new ArrayList<>(List.of(history("d/a", versionsOfOnePath, 30)));
+        for (int i = 0; i < Change.MAX_OPERATIONS; i++) {
+            versions.add(history("d/b" + i, "0-20", 20));
+        }
+        List<String> arguments = new ArrayList<>(List.of("d/", "--replace"));
+        arguments.addAll(List.of(bounds));
+        acceptedChanges = 1;
+
+        Said said = restore("--yes", versions, arguments.toArray(String[]::new));
+
+        assertThat(said.code()).isEqualTo(ExitCode.UNKNOWN.number());
+        assertThat(said.err()).doesNotContain("command again");
+        return said.err().lines().filter(line -> line.contains("interruption")).toList();
+    }
+
+    private String continuation(String selection, String rest) {
+        return "use this command: fr restore " + selection + " --socket " + directory.resolve("socket") + " " + rest;
+    }
+
+    @Test
+    void aRestoreOfSeveralChangesSaysHowToContinueBeforeAndAfterAFailure() throws Exception {
+        String bounds = "--removed-from " + minute(20) + " --removed-until " + minute(30);
+        assertThat(interrupted("0-19 19-30", "--removed-from=" + NOON))
+                .hasSize(2)
+                .allMatch(line -> line.endsWith(continuation(bounds, "--replace d/")));
+
+        String asOf = "--as-of " + minute(10) + " --removed-until " + minute(40);
+        assertThat(interrupted("0-20 20-30", asOf.split(" ", -1)))
+                .hasSize(2)
+                .allMatch(line -> line.endsWith(continuation(asOf, "--replace d/")));
+    }
+
+    @Test
+    void aRepetitionIsUnsafeIfAPathHasSeveralVersionsWithinTheBounds() throws Exception {
+        assertThat(interrupted("0-20 20-30", "--removed-from=" + NOON))
+                .hasSize(2)
+                .allMatch(line -> line.contains("unsafe to repeat"));
+    }
+
+    @Test
+    void theAdviceOfARestoreFromADirectoryOfBackupsNamesTheBackup() throws Exception {
+        Path backups = directory.resolve("backups");
+        Path backup = Files.createDirectories(backups.resolve("2026-03-01T12-00-00Z"));
+        BackupList.write(new Backup(backup, "", 0, 0, 1, 0, ""), List.of());
+        for (int i = 0; i <= Change.MAX_OPERATIONS; i++) {
+            registered.add(entry("d/" + i, NOON, 1));
+        }
+        acceptedChanges = 0;
+
+        Said said = restore("--yes", List.of(), "--from=" + backups, "--to=d/", "--delete", "--force");
+
+        assertThat(said.err()).contains(continuation("--from " + backup, "--to d/ --delete --force"));
+    }
+
     @Test
     void impossibleBoundsAreRejected() {
+        for (String other : List.of("--since=1h", "--removed-from=" + NOON, "--from-version=1.0", "--from=backups")) {
+            assertRejected("leave out", "a", "--as-of=" + NOON, other);
+        }
+        assertRejected("takes none of", "--list", "--as-of=" + NOON);
+        assertRejected("exchange them", "d/", "--as-of=" + NOON, "--removed-until=" + Instant.EPOCH);
         assertRejected("'2026-03-01T12:00' is not a time with a zone", "d/", "--removed-from=2026-03-01T12:00");
         assertRejected("exchange them", "d/", "--removed-from=" + NOON, "--removed-until=" + Instant.EPOCH);
         assertRejected("leave out either", "--from=backups", "--removed-until=" + NOON);
