@@ -34,7 +34,9 @@ import java.io.InputStream;
 import java.io.PrintStream;
 import java.io.PrintWriter;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
+import java.nio.file.Path;
 import java.time.Instant;
 import java.util.Arrays;
 import java.util.LinkedHashMap;
@@ -83,7 +85,7 @@ public final class Main {
         }
         // Output is always UTF-8, whatever the locale, because scripts pass the names back.
         Streams streams =
-                new Streams(System.in, utf8(System.out), utf8(Streams.unfiltered(System.err)), isOnTerminal());
+                new Streams(standardInput(), utf8(System.out), utf8(Streams.unfiltered(System.err)), isOnTerminal());
         int code;
         try {
             ArgumentCheck.requireReadable(List.of(args));
@@ -98,6 +100,31 @@ public final class Main {
                             + " run 'export LC_ALL=C.UTF-8' first, or use absolute paths");
         }
         System.exit(code);
+    }
+
+    /**
+     * If the process starts with a closed standard input, the first file that the JVM keeps open gets its descriptor.
+     * The returned stream then fails, instead of reading that file.
+     */
+    private static InputStream standardInput() {
+        try {
+            if (!Files.isSameFile(Path.of("/dev/stdin"), Path.of(System.getProperty("java.home"), "lib", "modules"))) {
+                return System.in;
+            }
+        } catch (IOException | InvalidPathException e) {
+            return System.in; // this system cannot tell
+        }
+        return new InputStream() {
+            @Override
+            public int read() throws IOException {
+                return read(new byte[1], 0, 1);
+            }
+
+            @Override
+            public int read(byte[] buffer, int offset, int length) throws IOException {
+                throw new IOException("The standard input is closed");
+            }
+        };
     }
 
     private static PrintStream utf8(PrintStream stream) {

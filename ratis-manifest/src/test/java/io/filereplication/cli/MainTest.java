@@ -3,8 +3,13 @@ package io.filereplication.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.node.control.ExitCode;
+import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -32,6 +37,32 @@ class MainTest {
     @Test
     void aSentenceOfTheParserEndsWithOnePeriod() {
         assertThat(run("put").err()).contains(". See --help").doesNotContain(".. See");
+    }
+
+    /** Unlike {@code put -}, this command reads its input before it needs a node. */
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void aClosedStandardInputIsNotMistakenForAFileOfTheJdk(@TempDir Path directory) throws Exception {
+        Path said = directory.resolve("said");
+        Process process = new ProcessBuilder(
+                        "sh",
+                        "-c",
+                        "exec \"$0\" -XX:TieredStopAtLevel=1 -cp \"$1\" \"$2\" change --rm-from - --dir \"$3\" <&-",
+                        Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                        System.getProperty("java.class.path"),
+                        Main.class.getName(),
+                        directory.toString())
+                .redirectErrorStream(true)
+                .redirectOutput(said.toFile())
+                .start();
+        try {
+            assertThat(process.waitFor(60, TimeUnit.SECONDS)).isTrue();
+        } finally {
+            process.destroyForcibly();
+        }
+
+        assertThat(said).content().contains("standard input is closed");
+        assertThat(process.exitValue()).isEqualTo(ExitCode.FAILED.number());
     }
 
     @ParameterizedTest

@@ -18,6 +18,7 @@ import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.write.SourceFile;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.InterruptedIOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -31,6 +32,8 @@ import org.jspecify.annotations.Nullable;
  * the connection is closed before. Not thread-safe.
  */
 final class Submission implements AutoCloseable {
+    private static final long SIGNAL_DELAY_MILLIS = 100;
+
     private final ControlCommand command;
     private final ControlClient client;
     private final List<ChangeStep> puts;
@@ -126,7 +129,9 @@ final class Submission implements AutoCloseable {
             sent += read;
             progress.show("putting", sent, before == null ? 0 : before.sizeBytes(), true);
         }
-        if (before != null) {
+        if (before == null || before.identity().isEmpty()) {
+            awaitSignal();
+        } else {
             try {
                 before.requireUnchanged(sent);
             } catch (StorageException e) {
@@ -135,6 +140,19 @@ final class Submission implements AutoCloseable {
             }
         }
         client.upload(ByteString.EMPTY, true);
+    }
+
+    /**
+     * Ctrl-C ends both this command and the writer of its pipe, but the JVM needs a moment to exit. Without this pause,
+     * the command would take the writer's death for the end of the file, and register a truncated one.
+     */
+    private static void awaitSignal() throws InterruptedIOException {
+        try {
+            Thread.sleep(SIGNAL_DELAY_MILLIS);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new InterruptedIOException("The command was interrupted");
+        }
     }
 
     /** The node's replies to a change. */

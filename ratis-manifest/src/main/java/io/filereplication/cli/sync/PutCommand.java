@@ -30,6 +30,8 @@ import picocli.CommandLine.Parameters;
                     + " More files are put in several changes, with markers such as _SUCCESS last. If the command is interrupted, run it again. See also 'fr sync'.",
             "The command waits up to a minute for members that are down. Nothing is registered if too few"
                     + " voters can store a file, or if the size, inode or time of a source changes meanwhile.",
+            "The command cannot notice that the writer of a pipe has failed, and registers what it has read. To protect"
+                    + " an existing file, put to a temporary path, and run 'fr mv -f' after the whole pipeline has succeeded.",
             "With --files-from, the files are put in the order of the list. A listed link is followed, and"
                     + " a listed directory is rejected. Blank lines are skipped, but quotes and spaces count as part"
                     + " of a name. A list may have 50,000,000 names of up to 8,192 bytes, and a long list needs space"

@@ -24,6 +24,7 @@ import java.nio.channels.ServerSocketChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -42,6 +43,8 @@ class CommitTest {
     Path directory;
 
     private volatile long maxOpen;
+    private volatile long inputEndNanos;
+    private volatile long lastUploadNanos;
 
     /**
      * Runs {@code put} for {@code sources} against a node that copies offered files if {@code seesFiles}. Returns the
@@ -50,8 +53,14 @@ class CommitTest {
     private List<UploadProto> put(boolean seesFiles, String... sources) throws Exception {
         Path socket = directory.resolve("socket");
         PrintStream nowhere = new PrintStream(OutputStream.nullOutputStream(), true, StandardCharsets.UTF_8);
-        Streams streams = new Streams(
-                new ByteArrayInputStream("input".getBytes(StandardCharsets.UTF_8)), nowhere, nowhere, false);
+        ByteArrayInputStream input = new ByteArrayInputStream("input".getBytes(StandardCharsets.UTF_8)) {
+            @Override
+            public int readNBytes(byte[] buffer, int offset, int length) {
+                inputEndNanos = System.nanoTime();
+                return super.readNBytes(buffer, offset, length);
+            }
+        };
+        Streams streams = new Streams(input, nowhere, nowhere, false);
         List<String> command = new ArrayList<>(List.of("put", "--socket", socket.toString()));
         command.addAll(List.of(sources));
         command.add("target/");
@@ -63,6 +72,14 @@ class CommitTest {
         } finally {
             Files.deleteIfExists(socket);
         }
+    }
+
+    /** A slow machine can only lengthen the pause. */
+    @Test
+    void theEndOfAPipeIsSentOnlyAfterAPauseInWhichCtrlCEndsTheCommand() throws Exception {
+        assertThat(put(true, "-")).last().matches(UploadProto::getLast);
+
+        assertThat(Duration.ofNanos(lastUploadNanos - inputEndNanos)).isGreaterThan(Duration.ofMillis(90));
     }
 
     /** Counts the files in this test's directory that this process has open. */
@@ -101,6 +118,7 @@ class CommitTest {
             while (files > 0) {
                 UploadProto upload = UploadProto.parseFrom(command.receive());
                 uploads.add(upload);
+                lastUploadNanos = System.nanoTime();
                 if (OS.LINUX.isCurrentOs()) {
                     maxOpen = Math.max(maxOpen, openSources());
                 }
