@@ -89,7 +89,9 @@ public abstract class CopyCommand extends ControlCommand {
             description = {
                 "Moves files within the cluster. Up to 5,000 files form one atomic change. During a larger move, each file is at either its old or its new path.",
                 "Files keep their attributes and times. Until a larger move ends, markers such as _SUCCESS are"
-                        + " named .fr-moving._SUCCESS. If the command is interrupted, run it again.",
+                        + " named .fr-moving._SUCCESS.",
+                "If the command is interrupted, run it again without the sources that are gone. If a source is missing,"
+                        + " nothing is moved and the exit code is 3, unless its name ends with '/'.",
                 TARGETS
             })
     public static final class Mv extends CopyCommand {
@@ -250,7 +252,8 @@ public abstract class CopyCommand extends ControlCommand {
         if (!source.isDirectory()
                 && !files.hasFilesBelow(source.path())
                 && files.folders(source.prefix()).isEmpty()) {
-            throw RegisteredFiles.notFound(source);
+            throw ExitCode.NOT_FOUND.because("No file or directory is registered as " + source
+                    + ". Nothing was done: see 'fr ls', and leave it out if an interrupted run has finished it");
         }
         if (!recursive) {
             throw ExitCode.USAGE.because(RegisteredFiles.needsRecursion(source, command));

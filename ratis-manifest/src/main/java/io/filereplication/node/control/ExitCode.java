@@ -7,7 +7,9 @@ public enum ExitCode {
     OK(0, "done"),
     FAILED(1, "the command failed; the message says why"),
     USAGE(2, "the command line or a setting is wrong; nothing was done"),
-    NOT_FOUND(3, "a file is not registered, or cannot be restored; the rest of the command was done"),
+    NOT_FOUND(
+            3,
+            "a file is not registered, or cannot be restored; the rest may have been done, unless the message says otherwise"),
     NOT_HERE(4, "the file is registered, but its bytes are not on this node"),
     REFUSED(5, "the change was rejected: it conflicts, or too few members can hold the files; nothing was done"),
     UNKNOWN(6, "the cluster or the node did not answer: the change may have been made, or may still happen"),

@@ -159,6 +159,18 @@ class DirectoryCommandsTest {
     }
 
     @Test
+    void aRepeatedMoveSaysThatItHasDoneNothingIfASourceIsGone() {
+        put("repeated/c/first", "repeated/b/second");
+
+        Said said = ask("mv", "-r", "repeated/a", "repeated/b", "repeated/c/");
+
+        assertFails(said, ExitCode.NOT_FOUND, "Nothing was done");
+        assertThat(paths("repeated/")).containsExactly("repeated/b/second", "repeated/c/first");
+        ask("mv", "-r", "repeated/a/", "repeated/b/", "repeated/c/").succeeds();
+        assertThat(paths("repeated/")).containsExactly("repeated/c/first", "repeated/c/second");
+    }
+
+    @Test
     void aRenamedFileAndTheMarkersOfS3AreNoLoss() throws IOException {
         String tooLarge = "x".repeat((1 << 20) + 1);
         Path source = Files.createDirectory(work.resolve("source"));
