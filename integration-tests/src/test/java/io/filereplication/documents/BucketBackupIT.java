@@ -50,6 +50,8 @@ class BucketBackupIT {
                     .add("two changes", """
                             for name in replaced added; do echo two | fr put - $name --dir n1; done
                             export RESTIC_HOST=a-new-container
+                            # The clock was ahead during the first run.
+                            mv backups/*Z backups/2999-01-01T00-00-00Z
                             """)
                     .add("a run that is killed during its backup", """
                             mkfifo endless && exec 8<> endless
@@ -67,6 +69,11 @@ class BucketBackupIT {
                     .add("a run that is killed during its prune", "killed key passwd --new-password-file endless\n")
                     .add(blocks.get(1))
                     .add("the new cluster", "start new 6301:6302\n")
+                    .add(
+                            "a scheduled run on the empty cluster",
+                            "mkdir empty && cd empty\nif "
+                                    + blocks.get(1).text().replace("--dir n1", "--dir ../new")
+                                    + "then exit 1; fi\ncd ..\n")
                     .add(blocks.get(2))
                     .add("the comparison", """
                             entries() { fr ls --json --dir $1 | sed -E 's/"(origin|version|lsn)":"[^"]*"//g'; }
@@ -77,7 +84,7 @@ class BucketBackupIT {
 
             // The list of the backup and its checksum have changed too.
             assertThat(said).containsPattern("Files: +1 new, +3 changed, +2 unmodified");
-            assertThat(said).contains("download is intact");
+            assertThat(said).contains("the backup is empty, so it is not sent", "download is intact");
             Path cluster = script.cluster();
             assertThat(cluster.resolve("restored"))
                     .hasSameTextualContentAs(cluster.resolve("saved"))
