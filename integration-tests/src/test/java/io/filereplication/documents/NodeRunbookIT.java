@@ -86,7 +86,13 @@ class NodeRunbookIT {
     @Tag("long")
     void theRunbookWorksOnThreeNodes() throws Exception {
         startThreeNodes(documentedSecret());
-        run(RUNBOOK, ROTATE, "works n1 n2 n3");
+        // The first run ends in step 3, when only n1 has deleted the old secret.
+        script.add("an interrupted rotation", block(RUNBOOK, ROTATE).replace("\n  done\n", """
+
+                    [ $step != 3 ] || break
+                  done
+                """));
+        run(RUNBOOK, ROTATE, "cmp n1/secret n2/secret; cmp n1/secret n3/secret; works n1 n2 n3");
         run("docs/cli.md", "Backup", "works n1 n2 n3");
         // All later procedures meet a generated id, and the survivor of the recovery has it.
         follow("Replace a node that lost its Raft directory", """
@@ -140,7 +146,12 @@ class NodeRunbookIT {
     void theRunbookWorksOnOneNode() throws Exception {
         script.add("the secret", documentedSecret() + "mv data n1\n").add("the settings", writeSettings(ofFirstNode()));
         script.add("the start", "start n1\nfr put a.csv sales/2026/a.csv --dir n1\n");
-        script.add(ROTATE, block(RUNBOOK, ROTATE).replace("n1 n2 n3", "n1") + "works n1\n");
+        String rotation = block(RUNBOOK, ROTATE).replace("n1 n2 n3", "n1");
+        script.add(ROTATE, rotation + "cp n1/secret first-rotation\n");
+        script.add("a second rotation", rotation + """
+                test "$(cut -d: -f1 first-rotation n1/secret | sort -u | wc -l)" = 2
+                works n1
+                """);
         run("docs/cli.md", "Backup", "works n1");
         follow("Change the addresses of nodes", """
                 stop n1
@@ -236,7 +247,9 @@ class NodeRunbookIT {
                 """);
 
         assertThat(script.run("bash"))
-                .contains("[secret 'default', secret 'k2']", "[secret 'k2', secret 'default']", "[secret 'k2']")
+                .containsPattern("\\[secret 'default', secret 'k\\d+']")
+                .containsPattern("\\[secret 'k\\d+', secret 'default']")
+                .containsPattern("\\[secret 'k\\d+']")
                 .contains("\"auth_failure\":0")
                 .doesNotContainPattern("\"auth_failure\":[1-9]");
     }
