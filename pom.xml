@@ -705,6 +705,7 @@
             <includes>
               <include>src/**/*.java</include>
               <include>examples/**/*.java</include>
+              <include>example-checks/**/*.java</include>
               <include>.mvn/*.java</include>
             </includes>
             <palantirJavaFormat>

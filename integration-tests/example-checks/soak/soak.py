@@ -59,7 +59,7 @@ def require(condition, failure):
 
 def build(directory):
     """Compiles the example against copies of the jars, so that a later build does not disturb the run."""
-    example = HERE.parent / "parquet-store"
+    example = HERE.parents[1] / "examples/parquet-store"
     versions = dict(re.findall(r"<artifactId>(.*)</artifactId>\s*<version>(.*)<", (example / "pom.xml").read_text()))
     jars = [HERE.parents[2] / f"ratis-manifest/target/ratis-manifest-{versions['ratis-manifest']}-cli.jar",
             Path.home() / ".m2/repository/org/duckdb/duckdb_jdbc/{0}/duckdb_jdbc-{0}.jar".format(versions["duckdb_jdbc"])]
