@@ -11,8 +11,9 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Caches the digests of files at registered paths that this node did not publish. In memory and bounded; an evicted
- * file is hashed again. Thread-safe; no I/O.
+ * Remembers what the journal does not know about the files at registered paths. For files that this node did not
+ * publish, it caches the digests. It also notes this node's own files that are gone or were replaced, failed fsyncs,
+ * and running registrations. In memory and bounded; an evicted file is hashed again. Thread-safe; no I/O.
  */
 final class ForeignFiles {
     private static final int MAX_FILES = 100_000;
