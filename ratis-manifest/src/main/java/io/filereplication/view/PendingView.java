@@ -196,12 +196,12 @@ public final class PendingView implements AutoCloseable {
         return (ByteBuffer.wrap(digest.digest()).getLong() | 1) + 2 * view.excluded();
     }
 
-    private @Nullable Chosen chooseManifest(Supplier<View> listing) throws StorageException {
+    private @Nullable Chosen chooseManifest(Supplier<View> listing) {
         if (!puller.isPulling()) {
             obstacle = "This node has not reached a leader since its start, or is still catching up with the log";
             return null;
         }
-        if (files.surplus().files() > 0) {
+        if (files.hasUnregistered()) {
             obstacle = "This node has files of another history that the manifest does not have";
             return null;
         }
@@ -235,8 +235,8 @@ public final class PendingView implements AutoCloseable {
      * Returns true if the last {@link #poll} has chosen an index, or the next one can. Otherwise a leader or an
      * operator must act first.
      */
-    public boolean canProceed() throws StorageException {
-        return chosen != null || (puller.isPulling() && files.surplus().files() == 0);
+    public boolean canProceed() {
+        return chosen != null || (puller.isPulling() && !files.hasUnregistered());
     }
 
     /**

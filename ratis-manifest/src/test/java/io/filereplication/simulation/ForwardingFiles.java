@@ -114,6 +114,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public boolean hasUnregistered() {
+        return files.hasUnregistered();
+    }
+
+    @Override
     public Surplus surplus() throws StorageException {
         return files.surplus();
     }

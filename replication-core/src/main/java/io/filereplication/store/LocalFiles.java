@@ -67,14 +67,15 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
     record Journaled(UUID history, long index) {}
 
     /**
-     * Returns the files that this node had before it stopped trusting the manifest, and that have since lost their
-     * path, where the manifest now lists different content. The list is sorted by path, and is empty while
-     * {@link #distrust} returns null. Does no I/O.
+     * Returns the files that this node had before it stopped trusting the manifest, and that have since lost their path
+     * to a file of the manifest. The list is sorted by path, and is empty while {@link #distrust} returns null. Does no
+     * I/O.
      */
     List<DeletedFile> displaced();
 
     /**
-     * Accepts the manifest after an operator has confirmed it. Files that are not registered are removed from now on.
+     * Accepts the manifest after an operator has confirmed it. Files that are not registered are removed from now on,
+     * and the time in the trash of the {@link #displaced} files begins.
      */
     void trust() throws StorageException;
 
@@ -130,7 +131,8 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
     // These types were released as members of this interface, so they cannot move to the parts that use them.
 
     /**
-     * The published files of another history that the manifest does not have.
+     * The files of another history that the manifest does not have: those at unregistered paths, and the versions that
+     * the manifest has replaced or is about to replace. A path counts once for each such version.
      *
      * @param files their number
      * @param bytes their size

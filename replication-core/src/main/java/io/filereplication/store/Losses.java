@@ -209,6 +209,22 @@ final class Losses {
         }
     }
 
+    /**
+     * Lets the time in the trash of these waiting files begin now. The journal's next record has the new time. Requires
+     * the store's lock.
+     */
+    void restartTime(List<DeletedFile> files) {
+        long atMillis = host.clock().millis();
+        for (DeletedFile file : files) {
+            Removed renewed = removed(file.entry(), true, atMillis);
+            Kept current = kept.update(
+                    renewed.name(), known -> renewed.isSameAs(known.removal()) ? known.pathTaken(renewed) : known);
+            if (renewed.equals(current.removal())) {
+                journal.writeLater(renewed);
+            }
+        }
+    }
+
     void reviewUnpublished() {
         kept.all()
                 .filter(file -> file.registration() != null && !journal.lists(file.registration()))

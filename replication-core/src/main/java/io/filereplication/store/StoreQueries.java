@@ -49,6 +49,9 @@ public interface StoreQueries {
     @Nullable
     String distrust();
 
+    /** Returns true if the store distrusts a manifest that lacks a published path. From memory. */
+    boolean hasUnregistered();
+
     /**
      * Returns the files that this node removes after {@link LocalFiles#trust}. There are none while {@link #distrust}
      * returns null.

@@ -54,7 +54,8 @@ public final class VerifyCommand extends ControlCommand {
             names = "--accept",
             description =
                     "First accepts the manifest, even if this node's files belong to another history or its storage root was replaced."
-                            + " Files of another history that are not in the manifest go to the trash. The command fails if they do not all fit there.")
+                            + " Files of another history that are not in the manifest go to the trash, and so do the versions that the manifest has replaced."
+                            + " The command fails if they do not all fit there.")
     private boolean accept;
 
     @Option(names = "--force", description = "With --accept, deletes these files even if they cannot be restored.")

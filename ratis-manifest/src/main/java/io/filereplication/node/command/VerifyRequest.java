@@ -82,8 +82,8 @@ final class VerifyRequest {
         if (!surplus.areRestorable() && !force) {
             throw ExitCode.REFUSED.because("This would delete " + sentence(surplus)
                     + ". They do not all fit into the trash, so 'fr restore' could not bring all of them back."
-                    + " Nothing was done: register the files that you need first, where they are or with 'fr put',"
-                    + " or add --force");
+                    + " Nothing was done: register or restore the files that you need first, or add --force."
+                    + " 'fr verify' lists the unregistered files, and 'fr status' the displaced versions");
         }
         if (surplus.files() > 0) {
             conversation.notice("Deletes " + sentence(surplus)
@@ -94,10 +94,10 @@ final class VerifyRequest {
         Void unused = group.acceptManifestAsync().get();
     }
 
-    /** For example "7 unregistered files with 5000000 bytes: a, b, c, d, e and 2 others". */
+    /** For example "7 unregistered or displaced files with 5000000 bytes: a, b, c, d, e and 2 others". */
     private static String sentence(Surplus surplus) {
         long others = surplus.files() - surplus.first().size();
-        return surplus.files() + " unregistered " + (surplus.files() == 1 ? "file" : "files") + " with "
+        return surplus.files() + " unregistered or displaced " + (surplus.files() == 1 ? "file" : "files") + " with "
                 + surplus.bytes() + " bytes: "
                 + surplus.first().stream().map(FilePath::toString).collect(Collectors.joining(", "))
                 + (others > 0 ? " and " + others + " others" : "");
