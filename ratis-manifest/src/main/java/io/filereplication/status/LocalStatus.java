@@ -225,9 +225,9 @@ public record LocalStatus(
     }
 
     private Optional<Problem> displaced() {
+        // The time selects the version, because two histories can have the same log position.
         List<String> paths = files.displaced().stream()
-                .map(file -> file.entry().path().value())
-                .distinct()
+                .map(file -> file.entry().path().value() + " (at " + file.at() + ")")
                 .toList();
         if (paths.isEmpty()) {
             return Optional.empty();

@@ -44,7 +44,8 @@ public final class Advice {
             case DISK_FULL ->
                 ". 'fr du' shows what uses the space, including unfinished S3 uploads. Delete files with 'fr rm', and free their space with 'fr trash empty'. Old views or backups on this disk may still hold them";
             case FILES_DISPLACED ->
-                ". Run 'fr restore --list' on this node to see them, and 'fr restore --replace PATH' to bring one back";
+                ". To bring one back, run 'fr restore --replace --removed-until TIME PATH' on that node, with the time"
+                        + " of its replacement. 'fr restore --list --json' shows all of them, with that time as deleted_at";
             case LISTENER_ALONE, ROLE_DIFFERS ->
                 ". To start a listener, use --role listener; to add one, use 'fr member add --listener'";
             case LOG_LOST -> newId;
