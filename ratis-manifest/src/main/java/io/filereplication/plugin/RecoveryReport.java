@@ -8,8 +8,9 @@ import java.util.Optional;
 
 /**
  * The state of a stopped member before a recovery; see {@link FileReplicationNode.Builder#recover()}. Among survivors
- * of one history, recover the one with the highest {@link #lastTerm()}, and then the highest {@link #lastIndex()}.
- * Immutable.
+ * of one history, recover the one with the highest {@link #lastTerm()}, and then the highest {@link #lastIndex()}. If
+ * the {@link #filesIndex()} of another survivor is above both indexes of that one, recover the survivor with the
+ * highest {@code filesIndex} instead. Immutable.
  */
 public final class RecoveryReport {
     /** Maximum number of paths in {@link #missing()}. */
@@ -42,6 +43,14 @@ public final class RecoveryReport {
      */
     public long commitIndex() {
         return found.commitIndex();
+    }
+
+    /**
+     * The log index that this node's files have reached. It is above {@link #lastIndex()} if the log is lost or
+     * damaged. It is -1 if it is unknown, or if the files belong to a different history from the log.
+     */
+    public long filesIndex() {
+        return found.filesIndex();
     }
 
     /** The ids of the former members, sorted. Empty if the log is lost. */

@@ -22,6 +22,7 @@ final class RecoveredManifest {
     private final NavigableMap<FilePath, FileEntry> entries = new TreeMap<>();
     private final List<String> warnings = new ArrayList<>();
     private final boolean matchesFiles;
+    private final long filesIndex;
 
     RecoveredManifest(Manifest logged, StoredJournal journal, ReplicationFilter filter) {
         for (List<FileEntry> page = logged.page(null, Manifest.MAX_PAGE);
@@ -33,17 +34,18 @@ final class RecoveredManifest {
         boolean isOtherHistory = history != null
                 && !journal.history().isEmpty()
                 && !journal.history().equals(history.toString());
-        matchesFiles = history == null || !(isOtherHistory || journal.isDistrusted());
+        matchesFiles = !(isOtherHistory || journal.isDistrusted());
+        filesIndex = isOtherHistory ? -1 : journal.appliedIndex();
         if (history == null) {
             journal.published().forEach(this::put);
-            warnings.add("The log is lost, so the manifest has only the files that this node had published."
-                    + " Prefer a member with a log");
-        } else if (!isOtherHistory && journal.appliedIndex() > logged.appliedIndex()) {
+            warnings.add("The log is lost, so the manifest has only the files that this node had published, up to"
+                    + " index " + filesIndex + ". Prefer a member whose log reaches that index");
+        } else if (filesIndex > logged.appliedIndex()) {
             addLaterChanges(journal, logged.appliedIndex(), filter);
             warnings.add("The log ends at index " + logged.appliedIndex()
                     + ", but this node had published files up to index "
-                    + journal.appliedIndex() + ". The manifest gets those changes from the journal, and lacks later"
-                    + " changes that had not reached this disk. Prefer a member with an undamaged log");
+                    + filesIndex + ". The manifest gets those changes from the journal, and lacks later"
+                    + " changes that had not reached this disk. Prefer a member whose log reaches that index");
         }
         if (!matchesFiles) {
             warnings.add("The files of this node do not belong to its log. After the recovery, no file is removed here"
@@ -87,6 +89,13 @@ final class RecoveredManifest {
     /** Returns true if the node may remove the published files that are not among the entries. */
     boolean matchesFiles() {
         return matchesFiles;
+    }
+
+    /**
+     * The log index that the published files have reached, or -1 if they belong to a different history from the log.
+     */
+    long filesIndex() {
+        return filesIndex;
     }
 
     List<String> warnings() {

@@ -144,7 +144,7 @@ final class StoredLog {
         }
         if (highestIndex > manifest.appliedIndex()) {
             warnings.add("The log reached index " + highestIndex + ", but entry " + (manifest.appliedIndex() + 1)
-                    + " is missing, so later entries cannot be applied. Prefer a member with an undamaged log");
+                    + " is missing, so later entries cannot be applied. Prefer a member that has a higher index");
         }
     }
 

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
+import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.GroupId;
@@ -204,6 +205,42 @@ class RecoveryTest {
         if (List.of("everything", "older copy", "snapshot", "torn").contains(damage)) {
             assertThat(report.warnings()).anyMatch(warning -> warning.contains("Prefer a member"));
         }
+    }
+
+    @Test
+    void aSurvivorWithoutALogReportsTheIndexOfItsFiles() throws IOException {
+        RecoveryReport withLog = n1().previewRecovery();
+        FileUtils.deleteFully(logOf(home));
+
+        RecoveryReport report = n1().previewRecovery();
+
+        assertThat(report.history()).isEqualTo(withLog.history());
+        assertThat(report.lastIndex()).isEqualTo(-1);
+        assertThat(report.filesIndex()).isBetween(acknowledged.get(0).lsn().index(), withLog.lastIndex());
+        assertThat(report.warnings()).anyMatch(warning -> warning.contains("up to index " + report.filesIndex()));
+    }
+
+    @Test
+    void aRecoveryAfterAnEmptyBootstrapLeavesTheAcceptanceToTheOperator() throws Exception {
+        List<FileReplicationNode> empty = new ArrayList<>();
+        for (int number = 1; number <= 3; number++) {
+            FileUtils.deleteFully(home.resolve("n" + number + "/raft"));
+            empty.add(cluster.start(settings(home, peers, number)));
+        }
+        put(empty.get(0), "replaced", "of the empty group");
+        await().atMost(LIMIT)
+                .until(() -> !empty.get(0).files().deleted("replaced").isEmpty());
+        for (FileReplicationNode node : empty) {
+            node.close();
+        }
+        assertThat(n1().previewRecovery().filesIndex()).as("of another history").isEqualTo(-1);
+        FileUtils.deleteFully(logOf(home));
+
+        assertThat(n1().recover().warnings()).anyMatch(warning -> warning.contains("until the manifest is accepted"));
+
+        FileReplicationNode n1 = cluster.start(n1());
+        n1.files().awaitCurrent().get(LIMIT.toSeconds(), TimeUnit.SECONDS);
+        assertThat(n1.files().deleted("replaced")).map(DeletedFile::entry).contains(acknowledged.get(1));
     }
 
     @Test

@@ -53,8 +53,8 @@ import picocli.CommandLine.Option;
             "If the command is killed, repeat it. Otherwise the next start either uses the old log or"
                     + " completes the recovery; the command without --force tells you which. An older release does not"
                     + " start in this state.",
-            "The JSON fields are node, history, last_term, last_index, commit_index, members, files, bytes,"
-                    + " missing_files, missing (the first 1,000 paths), warnings, recovered and old_log."
+            "The JSON fields are node, history, last_term, last_index, commit_index, files_index, members, files,"
+                    + " bytes, missing_files, missing (the first 1,000 paths), warnings, recovered and old_log."
         },
         mixinStandardHelpOptions = true)
 public final class RecoverCommand implements Callable<Integer> {
@@ -165,6 +165,7 @@ public final class RecoverCommand implements Callable<Integer> {
                 .put("last_term", report.lastTerm())
                 .put("last_index", report.lastIndex())
                 .put("commit_index", report.commitIndex())
+                .put("files_index", report.filesIndex())
                 .put("members", report.members())
                 .put("files", report.files())
                 .put("bytes", report.bytes())
@@ -180,6 +181,7 @@ public final class RecoverCommand implements Callable<Integer> {
         out.println("node        " + id);
         out.println("history     " + report.history());
         out.println("last entry  " + lastEntry(report));
+        out.println("published   " + (report.filesIndex() < 0 ? "unknown" : "up to index " + report.filesIndex()));
         out.println("members     "
                 + (report.members().isEmpty() ? "unknown" : Paths.printable(String.join(", ", report.members()))));
         out.println("files       " + report.files() + " (" + Amounts.size(report.bytes()) + ")");
@@ -193,8 +195,9 @@ public final class RecoverCommand implements Callable<Integer> {
         out.println(report.oldLog()
                 .map(old -> id + " is the only member now, under a new history. Start it, and let the others join"
                         + " without " + ofOthers + ". The old log is in " + old)
-                .orElse("Nothing was changed. Choose the survivor with the highest term, then the highest index,"
-                        + " and repeat this command with --force on that node only"));
+                .orElse("Nothing was changed. Among the survivors of one history, choose the highest term, then the"
+                        + " highest index, unless another one has published up to a higher index. Repeat this command"
+                        + " with --force on that node only"));
     }
 
     private static String lastEntry(RecoveryReport report) {
