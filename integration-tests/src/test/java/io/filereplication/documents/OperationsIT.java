@@ -160,10 +160,11 @@ class OperationsIT {
         }
     }
 
-    /** The shell blocks of both documents, in the order of {@link #AROUND}. */
+    /** The shell blocks of both documents that no other test runs, in the order of {@link #AROUND}. */
     private static List<Documents.Block> blocks() throws IOException {
         List<Documents.Block> blocks = new ArrayList<>(Documents.blocks(DOCUMENT, "sh"));
         blocks.addAll(Documents.blocks(DOCUMENT.resolveSibling("operations.md"), "sh"));
+        blocks.removeIf(block -> RunbookKeepsFilesIT.HEADINGS.contains(block.heading()));
         assertThat(blocks).map(Documents.Block::heading).containsExactlyInAnyOrderElementsOf(AROUND.keySet());
         List<String> order = List.copyOf(AROUND.keySet());
         blocks.sort(Comparator.comparingInt(block -> order.indexOf(block.heading())));

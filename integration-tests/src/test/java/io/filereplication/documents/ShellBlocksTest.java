@@ -10,8 +10,8 @@ import org.junit.jupiter.api.Test;
 
 /**
  * Documents contain shell blocks only where a test runs them: two in README.md (ReadmeTest), and all in docs/cli.md
- * (CommandLineIT), docs/operations.md and docs/runbook.md (OperationsIT), docs/reading.md (ReadingIT), and
- * docs/deploy/backups.md (BucketBackupIT). The exception is docs/internals/benchmarks.md.
+ * (CommandLineIT), docs/operations.md and docs/runbook.md (OperationsIT, RunbookKeepsFilesIT), docs/reading.md
+ * (ReadingIT), and docs/deploy/backups.md (BucketBackupIT). The exception is docs/internals/benchmarks.md.
  */
 class ShellBlocksTest {
     private static final int IN_README = 2;
