@@ -114,11 +114,6 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public boolean hasUnregistered() {
-        return files.hasUnregistered();
-    }
-
-    @Override
     public Surplus surplus() throws StorageException {
         return files.surplus();
     }
@@ -208,6 +203,11 @@ class ForwardingFiles implements LocalFiles {
     @Override
     public void watchPublished(Consumer<FilePath> watcher) {
         files.watchPublished(watcher);
+    }
+
+    @Override
+    public boolean hasUnregistered() {
+        return files.hasUnregistered();
     }
 
     @Override
