@@ -212,6 +212,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public boolean hasUnregistered() {
+        return files.hasUnregistered();
+    }
+
+    @Override
     public List<DeletedFile> displaced() {
         return files.displaced();
     }
