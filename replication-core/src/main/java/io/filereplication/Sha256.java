@@ -2,7 +2,6 @@ package io.filereplication;
 
 import java.nio.ByteBuffer;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 import org.jspecify.annotations.Nullable;
 
@@ -15,7 +14,7 @@ public final class Sha256 {
             Sha256.parse("e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
 
     /** Template that is cloned for each new digest. Looking up the algorithm takes longer than hashing a short name. */
-    private static final MessageDigest FRESH = platformDigest();
+    private static final MessageDigest FRESH = Hashes.digest("SHA-256");
 
     final long word0;
     final long word1;
@@ -66,23 +65,13 @@ public final class Sha256 {
         return of(HexFormat.of().parseHex(hex));
     }
 
-    /**
-     * Creates a SHA-256 of the JDK, which uses the processor's instructions. Bouncy Castle's is several times slower.
-     */
+    /** Creates a SHA-256 of the JVM's first provider, or of the JDK if that provider is Bouncy Castle's slow one. */
     public static MessageDigest newDigest() {
         try {
             return (MessageDigest) FRESH.clone();
         } catch (CloneNotSupportedException e) {
             throw new IllegalStateException(
                     "This Java cannot clone a SHA-256 digest; use a JDK whose SHA-256 supports clone()", e);
-        }
-    }
-
-    private static MessageDigest platformDigest() {
-        try {
-            return MessageDigest.getInstance("SHA-256");
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("This Java has no SHA-256", e);
         }
     }
 

@@ -2,10 +2,10 @@ package io.filereplication.s3;
 
 import static io.filereplication.s3.S3Exception.quote;
 
+import io.filereplication.Hashes;
 import io.filereplication.s3.S3Exception.Code;
 import java.nio.ByteBuffer;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.List;
@@ -73,12 +73,8 @@ enum Checksum {
     }
 
     private static Running digest(String algorithm) {
-        try {
-            MessageDigest digest = MessageDigest.getInstance(algorithm);
-            return new Running(digest::update, digest::digest);
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("This Java has no " + algorithm, e);
-        }
+        MessageDigest digest = Hashes.digest(algorithm);
+        return new Running(digest::update, digest::digest);
     }
 
     private static Running crc(java.util.zip.Checksum crc) {

@@ -4,11 +4,11 @@ import static io.filereplication.s3.S3Exception.quote;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.filereplication.Hashes;
 import io.filereplication.Sha256;
 import io.filereplication.s3.S3Exception.Code;
 import java.security.InvalidKeyException;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.Instant;
@@ -49,13 +49,7 @@ final class Signature {
             .withZone(ZoneOffset.UTC);
     private static final Pattern CREDENTIAL = Pattern.compile("([^/]+)/((\\d{8})/[^/]*/s3/aws4_request)");
     private static final Pattern BLANKS = Pattern.compile("[ \t]+");
-    private static final ThreadLocal<Mac> MAC = ThreadLocal.withInitial(() -> {
-        try {
-            return Mac.getInstance("HmacSHA256");
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("This Java has no HmacSHA256", e);
-        }
-    });
+    private static final ThreadLocal<Mac> MAC = ThreadLocal.withInitial(() -> Hashes.mac("HmacSHA256"));
 
     /** The signed description of the body: its SHA-256, or the name of its form. */
     final String payload;

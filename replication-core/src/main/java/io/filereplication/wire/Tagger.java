@@ -1,16 +1,13 @@
 package io.filereplication.wire;
 
+import io.filereplication.Hashes;
 import java.nio.ByteBuffer;
 import java.security.InvalidKeyException;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
-/**
- * Computes HMAC-SHA256 tags with one key. Not thread-safe. Uses the JDK's implementation, because Bouncy Castle's is
- * several times slower.
- */
+/** Computes HMAC-SHA256 tags with one key. Not thread-safe. */
 final class Tagger {
     static final String ALGORITHM = "HmacSHA256";
 
@@ -19,11 +16,11 @@ final class Tagger {
 
     Tagger(SecretKeySpec key) {
         this.key = key;
+        this.mac = Hashes.mac(ALGORITHM);
         try {
-            mac = Mac.getInstance(ALGORITHM);
             mac.init(key);
-        } catch (NoSuchAlgorithmException | InvalidKeyException e) {
-            throw new IllegalStateException("This Java has no " + ALGORITHM, e);
+        } catch (InvalidKeyException e) {
+            throw new IllegalStateException("This Java rejects a key for " + ALGORITHM, e);
         }
     }
 
