@@ -131,6 +131,21 @@ class ArchitectureTest {
                 .check(CLASSES);
     }
 
+    /** The first provider may be the slow one of Bouncy Castle. */
+    @Test
+    void onlyHashesChoosesTheProviderOfADigestOrAnHmac() {
+        noClasses()
+                .that()
+                .doNotHaveFullyQualifiedName(ROOT + ".Hashes")
+                .should()
+                .callMethodWhere(DescribedPredicate.describe(
+                        "looks up a digest or an HMAC",
+                        call -> call.getName().equals("getInstance")
+                                && Set.of("MessageDigest", "Mac")
+                                        .contains(call.getTargetOwner().getSimpleName())))
+                .check(CLASSES);
+    }
+
     /** On Java 21, a virtual thread that waits on a monitor keeps its carrier. A pool waits only while it closes. */
     @Test
     void onlyAClosingPoolWaitsOnAMonitor() {

@@ -2,6 +2,7 @@ package io.filereplication.snapshot;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.Hashes;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
@@ -30,7 +31,6 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.ArrayList;
@@ -435,7 +435,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         // An equal file may have taken its place since it was linked.
         Content present = Objects.requireNonNullElse(
                 files.get(content.sha256(), content.stamp().sizeBytes()), content);
-        MessageDigest digest = md5();
+        MessageDigest digest = Hashes.digest("MD5");
         ByteBuffer buffer = ByteBuffer.allocate(READ_BYTES);
         try (Disk.Reader in = disk.read(present.name())) {
             if (in == null) {
@@ -453,14 +453,6 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         if (!found.equalsIgnoreCase(expected)) {
             throw new StorageException(own + " is damaged: its MD5 is " + found + ", but the state machine names "
                     + expected + ". The next snapshot replaces it");
-        }
-    }
-
-    private static MessageDigest md5() {
-        try {
-            return MessageDigest.getInstance("MD5");
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("Every JDK has MD5", e);
         }
     }
 
