@@ -20,7 +20,6 @@ import org.apache.ratis.thirdparty.io.netty.handler.codec.http.DefaultHttpRespon
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.DefaultLastHttpContent;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpResponse;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpResponseStatus;
-import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpUtil;
 import org.apache.ratis.thirdparty.io.netty.handler.codec.http.HttpVersion;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -100,18 +99,37 @@ final class ReplySender {
         HttpResponse head = new DefaultHttpResponse(HttpVersion.HTTP_1_1, HttpResponseStatus.valueOf(status));
         head.headers()
                 .set("x-amz-request-id", requestId)
-                .set("date", Conditions.formatDate(shared.clock().instant()));
-        headers.forEach((name, value) -> head.headers().set(name.equals("etag") ? "ETag" : name, value));
+                .set("Date", Conditions.formatDate(shared.clock().instant()));
+        headers.forEach((name, value) -> head.headers().set(spelled(name), value));
         return head;
     }
 
     private HttpResponse head(Reply reply, boolean isReusable) {
         HttpResponse head = head(reply.status(), reply.headers());
         if (reply.status() != 204 && reply.status() != 304) {
-            HttpUtil.setContentLength(head, reply.sizeBytes());
+            head.headers().set("Content-Length", reply.sizeBytes());
         }
-        HttpUtil.setKeepAlive(head, isReusable);
+        if (!isReusable) {
+            head.headers().set("Connection", "close");
+        }
         return head;
+    }
+
+    /** Spells a name as Amazon does. Its SDK 1 for Java sends headers back, and recognizes them only in that form. */
+    private static String spelled(String name) {
+        if (name.startsWith("x-amz-")) {
+            return name;
+        }
+        if (name.equals("etag")) {
+            return "ETag";
+        }
+        char[] letters = name.toCharArray();
+        for (int i = 0; i < letters.length; i++) {
+            if (i == 0 || letters[i - 1] == '-') {
+                letters[i] = Character.toUpperCase(letters[i]);
+            }
+        }
+        return new String(letters);
     }
 
     /** Sends {@code reply}, and closes its file. {@code done} gets false if the client did not get all of it. */
