@@ -18,10 +18,8 @@ import io.filereplication.store.PutFile;
 import io.filereplication.store.Recipe;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -59,7 +57,7 @@ final class LocalFileChange extends ChangeDraft {
 
     @Override
     public FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException {
-        try (FileChannel channel = FileChannel.open(source, StandardOpenOption.READ)) {
+        try (ReadableByteChannel channel = PutSource.open(source)) {
             return add(copyIn(path, PutSource.of(source, channel), attributes), attributes);
         }
     }

@@ -3,8 +3,12 @@ package io.filereplication.write;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
 import java.io.IOException;
+import java.nio.channels.Channels;
+import java.nio.channels.FileChannel;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.channels.SeekableByteChannel;
+import java.nio.file.FileSystems;
+import java.nio.file.Files;
 import java.nio.file.Path;
 
 /**
@@ -19,10 +23,21 @@ public record PutSource(ReadableByteChannel channel, long sizeHint, Check check)
         void requireUnchanged(long copied) throws IOException, StorageException;
     }
 
-    /** The file at {@code source}, which {@code opened} reads from its start. */
-    public static PutSource of(Path source, SeekableByteChannel opened) throws IOException {
+    /**
+     * Opens a file on any file system. Only the default one gets a file channel: for a channel, a zip's file system
+     * copies the whole entry into the heap or into a file beside the archive.
+     */
+    public static ReadableByteChannel open(Path source) throws IOException {
+        return source.getFileSystem().equals(FileSystems.getDefault())
+                ? FileChannel.open(source)
+                : Channels.newChannel(Files.newInputStream(source));
+    }
+
+    /** The file at {@code source}, with the result of {@link #open}. */
+    public static PutSource of(Path source, ReadableByteChannel opened) throws IOException {
         SourceFile file = SourceFile.stat(source);
-        return new PutSource(opened, opened.size(), file::requireUnchanged);
+        long sizeHint = opened instanceof SeekableByteChannel sized ? sized.size() : file.sizeBytes();
+        return new PutSource(opened, sizeHint, file::requireUnchanged);
     }
 
     /** The rest of {@code channel}, as the content of {@code path}. */
