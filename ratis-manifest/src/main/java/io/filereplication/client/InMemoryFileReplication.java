@@ -683,7 +683,7 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException {
-            try (SeekableByteChannel channel = Files.newByteChannel(source)) {
+            try (ReadableByteChannel channel = PutSource.open(source)) {
                 requireNew(path);
                 return add(path, Content.read(PutSource.of(source, channel)), clock.instant(), attributes);
             }

@@ -32,12 +32,15 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.lang.reflect.Proxy;
+import java.net.URI;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.channels.SeekableByteChannel;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.FileSystem;
+import java.nio.file.FileSystems;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -427,6 +430,37 @@ abstract class FileReplicationContract {
                 .withThrowableOfType(ExecutionException.class)
                 .withCauseInstanceOf(NoSuchFileException.class);
         assertThat(files().get(FilePath.of("none"))).isNull();
+    }
+
+    /** The jar's directory is moved away, because root could write to a read-only one. */
+    @Test
+    void aSourceInAJarNeedsNoWritableDirectory() throws Exception {
+        Path directory = Files.createDirectory(outside.resolve("lib"));
+        Path jar = directory.resolve("a.jar");
+        String content = "in a jar ".repeat(10_000);
+        try (FileSystem zip = FileSystems.newFileSystem(jar, Map.of("create", "true"))) {
+            Files.writeString(zip.getPath("a"), content);
+        }
+
+        try (FileSystem zip = FileSystems.newFileSystem(jar)) {
+            Path away = Files.move(directory, outside.resolve("away"));
+            try {
+                files().put(FilePath.of("jar/a"), zip.getPath("a"), Attributes.NONE);
+            } finally {
+                Files.move(away, directory);
+            }
+        }
+
+        assertThat(text("jar/a")).isEqualTo(content);
+    }
+
+    @Test
+    void aSourceMayBeOnAFileSystemWithoutFileChannels() throws Exception {
+        Path source = Path.of(URI.create("jrt:/java.base/java/lang/Object.class"));
+
+        FileEntry entry = files().put(FilePath.of("jrt/a"), source, Attributes.NONE);
+
+        assertThat(entry.sha256()).isEqualTo(Sha256.of(Sha256.newDigest().digest(Files.readAllBytes(source))));
     }
 
     @Test
