@@ -25,9 +25,9 @@ import org.jspecify.annotations.Nullable;
  * until this node and a quorum of the voters hold the bytes durably, and then registers the change. {@link #close}
  * drops a change that was not committed.
  *
- * <p>Attributes that begin with {@code s3.} belong to the S3 endpoint. A put of the registered content keeps them. In a
- * group that S3 clients use, a moved or restored file also gets {@code s3.time}, so that its Last-Modified does not go
- * back.
+ * <p>Attributes that begin with {@code s3.} belong to the S3 endpoint. A put of the registered content keeps them. A
+ * put of other content drops {@code s3.etag} if it has the value of the replaced file. In a group that S3 clients use,
+ * a moved or restored file also gets {@code s3.time}, so that its Last-Modified does not go back.
  *
  * <p>Not thread-safe. A change can be committed once.
  */
@@ -36,7 +36,8 @@ public interface FileChange extends AutoCloseable {
     int MAX_PARTS = 10_000;
 
     /**
-     * Copies {@code source} as the new content of {@code path}. Blocks.
+     * Copies {@code source} as the new content of {@code path}. Blocks. The source may be on any file system, for
+     * example in a jar.
      *
      * <p>No program may write to the source during this call. A write that keeps the size and the modification time
      * goes unnoticed, as can happen with a memory mapping or a coarse clock. The file then has the bytes that were

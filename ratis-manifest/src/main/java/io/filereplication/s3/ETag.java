@@ -8,8 +8,8 @@ import java.util.HexFormat;
  * The ETag of an object. The attribute of its file is {@code content}, followed by {@code value}.
  *
  * @param value without quotes: an MD5, and after a multipart upload {@code -} and the number of parts
- * @param content eight hexadecimal digits of the file's SHA-256 or size. An ETag is ignored if a program has copied it
- *     to other content
+ * @param content eight hexadecimal digits of the file's SHA-256, or of its size after a multipart upload through a
+ *     release before 1.3.0. An ETag is ignored if a program has copied it to other content
  */
 record ETag(String value, String content) {
     static final String ATTRIBUTE = "s3.etag";
@@ -18,12 +18,22 @@ record ETag(String value, String content) {
 
     private static final int CONTENT_DIGITS = 8;
     private static final int DIGITS = CONTENT_DIGITS + 32;
+    /** {@code S3Files} replaces this text before the log entry is written. */
+    private static final String UNBOUND = "<sha256>";
 
     static ETag of(String value, Sha256 sha256) {
         return new ETag(value, HexFormat.of().formatHex(sha256.toBytes(), 0, 4));
     }
 
-    /** For a concatenation, whose SHA-256 is not known before its commit. */
+    /** For a concatenation, whose SHA-256 only its change knows. The commit fills the digits in. */
+    static ETag unbound(String value) {
+        return new ETag(value, UNBOUND);
+    }
+
+    boolean isUnbound() {
+        return content.equals(UNBOUND);
+    }
+
     static ETag of(String value, long sizeBytes) {
         return new ETag(value, HexFormat.of().toHexDigits((int) sizeBytes));
     }

@@ -248,7 +248,7 @@ record Metadata(Map<String, String> packed) {
             // Checked with the time, which a later move may add.
             Attributes dated = Attributes.of(all);
             all.remove(TIME);
-            return previous != null && etag.fits(previous) ? dated : Attributes.of(all);
+            return previous != null && (etag.isUnbound() || etag.fits(previous)) ? dated : Attributes.of(all);
         } catch (IllegalArgumentException e) {
             throw Code.METADATA_TOO_LARGE.because("The metadata does not fit beside the other attributes of the file ("
                     + e.getMessage() + "): send less, or put the file with fewer attributes, not through S3");

@@ -10,6 +10,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.OpenFile;
 import io.filereplication.OutcomeUnknownException;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.s3.S3Exception.Code;
 import java.io.IOException;
@@ -146,6 +147,9 @@ record Uploads(
                 body.streamTo(path, range.sizeBytes());
                 read(file, range, bytes -> body.write(List.of(bytes)));
                 body.finish();
+                if (range.sizeBytes() == source.sizeBytes()) {
+                    requireIntact(source, body);
+                }
                 // Clients copy a large object in parts, so a part carries the attributes on which filters depend.
                 Attributes attributes =
                         Metadata.NONE.attributes(body.etag(), Metadata.othersOf(source), null, clock.instant());
@@ -154,6 +158,15 @@ record Uploads(
                         .thenApply(part -> ObjectWrites.copied("CopyPartResult", body.etag(), part));
             }
         });
+    }
+
+    /** A smaller range cannot be verified, because each digest of a file covers all bytes from its start. */
+    private void requireIntact(FileEntry source, Body copy) throws S3Exception, InterruptedException {
+        if (!Sha256.of(copy.checksum(Checksum.SHA256)).equals(source.sha256())) {
+            var unused = files.verify(source, 0); // starts the repair
+            throw Code.SERVICE_UNAVAILABLE.because(
+                    "This node's copy of the source is damaged and is fetched again: retry, or use another node");
+        }
     }
 
     @FunctionalInterface
@@ -278,8 +291,7 @@ record Uploads(
             FileEntry present = namespace.replaceable(request, path);
             Map<String, String> copied = Metadata.othersOf(parts.get(0));
             Checksum.OF_AMAZON.forEach(checksum -> copied.remove(checksum.header()));
-            change.attributes(
-                    path, Metadata.of(open).attributes(ETag.of(etag, sizeBytes), copied, present, clock.instant()));
+            change.attributes(path, Metadata.of(open).attributes(ETag.unbound(etag), copied, present, clock.instant()));
             Namespace.putEmpty(
                     change,
                     upload.completed(),

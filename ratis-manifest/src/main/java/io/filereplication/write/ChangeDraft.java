@@ -14,6 +14,7 @@ import io.filereplication.manifest.Outcome;
 import java.nio.ByteBuffer;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
@@ -43,6 +44,9 @@ public abstract class ChangeDraft implements FileChange {
 
     /** The targets of moves and restores, whose files keep an earlier creation time. */
     final Set<FilePath> older = new HashSet<>();
+
+    /** The entries that are copied, moved or restored, by their targets. */
+    private final Map<FilePath, FileEntry> sources = new HashMap<>();
 
     private final Set<CreatedFile> unfinished = new LinkedHashSet<>();
     private final Map<FilePath, Change.Expected> expected = new LinkedHashMap<>();
@@ -153,6 +157,7 @@ public abstract class ChangeDraft implements FileChange {
 
     protected void recordCopy(FileEntry source, FilePath target, Instant createdAt, Attributes attributes) {
         recordPut(target, source.sha256(), source.sizeBytes(), createdAt, attributes);
+        sources.put(target, source);
         if (target.equals(source.path())) {
             // Otherwise a change of the attributes would undo a concurrent put.
             expected.putIfAbsent(target, Change.Expected.version(source.lsn()));
@@ -162,6 +167,7 @@ public abstract class ChangeDraft implements FileChange {
     /** Gives {@code target} the content, the creation time and the attributes of {@code source}. */
     protected void recordRestore(FileEntry source, FilePath target) {
         recordPut(target, source.sha256(), source.sizeBytes(), source.createdAt(), source.attributes());
+        sources.put(target, source);
         older.add(target);
     }
 
@@ -254,30 +260,22 @@ public abstract class ChangeDraft implements FileChange {
                         .map(path -> new Change.Delete(path, expected.get(path)))
                         .toList(),
                 puts.entrySet().stream()
-                        .map(put -> new Change.Put(
-                                put.getKey(),
-                                put.getValue().sha256(),
-                                put.getValue().sizeBytes(),
-                                put.getValue().createdAt(),
-                                put.getValue().attributes(),
-                                expected.get(put.getKey())))
-                        .map(put -> respectingS3(put, manifest.get(put.path()), isServed, now))
+                        .map(put -> toPut(put.getKey(), put.getValue(), manifest.get(put.getKey()), isServed, now))
                         .toList(),
                 application);
         ended = true;
         return change;
     }
 
-    private Change.Put respectingS3(Change.Put put, @Nullable FileEntry present, boolean isServed, Instant now) {
-        Attributes attributes;
+    /** Applies the rules of {@link S3Files} to the attributes. */
+    private Change.Put toPut(FilePath path, Put put, @Nullable FileEntry present, boolean isServed, Instant now) {
+        Attributes attributes = S3Files.withOwnETag(put.attributes(), put.sha256(), sources.get(path), present);
         if (present != null && present.hasContent(put.sha256(), put.sizeBytes())) {
-            attributes = S3Files.keep(present, put.attributes());
+            attributes = S3Files.keep(present, attributes);
         } else if (isServed) {
-            attributes = S3Files.dated(put, present, older.contains(put.path()) ? now : null);
-        } else {
-            return put;
+            attributes = S3Files.dated(path, put.createdAt(), attributes, present, older.contains(path) ? now : null);
         }
-        return new Change.Put(put.path(), put.sha256(), put.sizeBytes(), put.createdAt(), attributes, put.expected());
+        return new Change.Put(path, put.sha256(), put.sizeBytes(), put.createdAt(), attributes, expected.get(path));
     }
 
     /** The paths that lose their file and get no other. */

@@ -3,8 +3,8 @@ package io.filereplication.write;
 import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.Sha256;
 import io.filereplication.disk.Names;
-import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Manifest;
 import java.time.Instant;
 import java.util.HashMap;
@@ -26,6 +26,9 @@ public final class S3Files {
     private static final FilePath SERVED = FilePath.of(FilePath.HIDDEN_PREFIX + "s3/served");
     private static final Pattern DESCRIPTION = Pattern.compile("s3\\.(etag|z?\\d+)");
     private static final String TIME = "s3.time";
+    private static final String ETAG = "s3.etag";
+    /** Begins the ETag of a completed upload, in place of the digits of a SHA-256 that the endpoint does not know. */
+    private static final String UNBOUND = "<sha256>";
 
     private S3Files() {}
 
@@ -95,6 +98,35 @@ public final class S3Files {
     }
 
     /**
+     * Returns the attributes of a put with its ETag bound to {@code content}, or without the ETag if that describes the
+     * replaced bytes. An ETag from before release 1.3.0 may be bound only to a size, so it would fit the new bytes too.
+     *
+     * @param source the entry that the put copies, moves or restores
+     */
+    static Attributes withOwnETag(
+            Attributes given, Sha256 content, @Nullable FileEntry source, @Nullable FileEntry present) {
+        String etag = given.asMap().get(ETAG);
+        if (etag == null) {
+            return given;
+        }
+        String digits = content.hex().substring(0, UNBOUND.length());
+        if (etag.startsWith(digits) || hasETag(source, etag)) {
+            return given;
+        }
+        Map<String, String> all = new HashMap<>(given.asMap());
+        if (etag.startsWith(UNBOUND)) {
+            all.put(ETAG, etag.replace(UNBOUND, digits));
+        } else if (present != null && !present.sha256().equals(content) && hasETag(present, etag)) {
+            all.remove(ETAG);
+        }
+        return Attributes.of(all);
+    }
+
+    private static boolean hasETag(@Nullable FileEntry entry, String etag) {
+        return entry != null && etag.equals(entry.attributes().asMap().get(ETAG));
+    }
+
+    /**
      * Returns true if S3 clients use the group. Files of other groups never get a time, so their programs see no new
      * attribute.
      */
@@ -106,25 +138,30 @@ public final class S3Files {
      * Returns attributes with which the object's Last-Modified does not go back, because a cache would then keep the
      * old content. The time is an attribute, because a second time in each entry would need a new log format.
      *
-     * @param present the entry with other content that {@code put} replaces
+     * @param present the entry with other content that the put replaces
      * @param arrival the time of a move or a restore. Such a file is older than files that its path may have had before
      */
-    static Attributes dated(Change.Put put, @Nullable FileEntry present, @Nullable Instant arrival) {
+    static Attributes dated(
+            FilePath path,
+            Instant createdAt,
+            Attributes given,
+            @Nullable FileEntry present,
+            @Nullable Instant arrival) {
         long earliest = Math.max(
                 arrival == null ? 0 : arrival.toEpochMilli(),
                 present == null ? 0 : lastModified(present.createdAt(), present.attributes()));
-        if (lastModified(put.createdAt(), put.attributes()) / 1_000 >= earliest / 1_000
-                || put.path().parent() == null
-                || put.path().value().startsWith(".")) {
-            return put.attributes();
+        if (lastModified(createdAt, given) / 1_000 >= earliest / 1_000
+                || path.parent() == null
+                || path.value().startsWith(".")) {
+            return given;
         }
-        Map<String, String> all = new HashMap<>(put.attributes().asMap());
+        Map<String, String> all = new HashMap<>(given.asMap());
         all.put(TIME, Long.toString(earliest));
         try {
             return Attributes.of(all);
         } catch (IllegalArgumentException e) {
             // A file with the maximum of attributes must stay movable and restorable.
-            return put.attributes();
+            return given;
         }
     }
 

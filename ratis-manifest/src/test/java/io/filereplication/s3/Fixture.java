@@ -60,6 +60,9 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
     /** Files whose bytes are not here, each with its arrival. */
     final Map<String, CompletableFuture<Void>> absent = new ConcurrentHashMap<>();
 
+    /** Files that read as another file, until {@link #verify} repairs them. */
+    final Map<FileEntry, FileEntry> damaged = new ConcurrentHashMap<>();
+
     /** The bytes of all files are on their way, and never arrive. */
     volatile boolean isArriving;
 
@@ -124,7 +127,7 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
         if (isArriving || absent.containsKey(entry.path().value())) {
             throw new FileNotLocalException(entry.version(), "not yet");
         }
-        return super.open(entry);
+        return super.open(damaged.getOrDefault(entry, entry));
     }
 
     @Override
@@ -150,7 +153,7 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
 
     @Override
     public Verified verify(FileEntry entry, long bytesPerSecond) {
-        return Verified.UNWANTED;
+        return damaged.remove(entry) != null ? Verified.DAMAGED : Verified.UNWANTED;
     }
 
     @Override
