@@ -13,6 +13,7 @@ import com.tngtech.archunit.library.dependencies.SliceAssignment;
 import com.tngtech.archunit.library.dependencies.SliceIdentifier;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Timeouts;
+import io.filereplication.tls.PemFiles;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Set;
@@ -111,7 +112,9 @@ class RatisArchitectureTest {
                                 "org.slf4j",
                                 "org.jspecify..")
                         // These keep the endpoint off the threads that the application can block.
-                        .or(JavaClass.Predicates.belongToAnyOf(Callbacks.class, Timeouts.class)))
+                        .or(JavaClass.Predicates.belongToAnyOf(Callbacks.class, Timeouts.class))
+                        // The endpoint and the nodes accept the same files.
+                        .or(JavaClass.Predicates.belongToAnyOf(PemFiles.class)))
                 .check(CLASSES);
     }
 
@@ -180,6 +183,19 @@ class RatisArchitectureTest {
                         "uses the JDK's timer instead of Timeouts",
                         call -> call.getTargetOwner().isAssignableTo(CompletableFuture.class)
                                 && call.getName().matches("orTimeout|completeOnTimeout|delayedExecutor")))
+                .check(CLASSES);
+    }
+
+    /** The first provider may be the slow one of Bouncy Castle. */
+    @Test
+    void onlyHashesChoosesTheProviderOfADigestOrAnHmac() {
+        noClasses()
+                .should()
+                .callMethodWhere(DescribedPredicate.describe(
+                        "looks up a digest or an HMAC",
+                        call -> call.getName().equals("getInstance")
+                                && Set.of("MessageDigest", "Mac")
+                                        .contains(call.getTargetOwner().getSimpleName())))
                 .check(CLASSES);
     }
 

@@ -2,6 +2,7 @@ package io.filereplication.s3;
 
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
+import io.filereplication.tls.PemFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -119,12 +120,11 @@ final class TlsPair {
         if (certificate.lastIndexOf("-----BEGIN") > certificate.lastIndexOf("-----END")) {
             throw new GeneralSecurityException("the certificate's file is incomplete");
         }
-        X509Certificate own = PemFiles.chain(certificate).get(0);
-        Instant start = own.getNotBefore().toInstant();
-        Instant expiry = own.getNotAfter().toInstant();
-        Instant now = clock.instant();
-        if (now.isBefore(start) || now.isAfter(expiry)) {
-            throw new GeneralSecurityException("the certificate is valid only from " + start + " to " + expiry);
+        X509Certificate own = PemFiles.certificates(certificate).get(0);
+        if (!PemFiles.isValid(own, clock.instant())) {
+            throw new GeneralSecurityException(
+                    "the certificate is valid only from " + own.getNotBefore().toInstant() + " to "
+                            + own.getNotAfter().toInstant());
         }
     }
 
@@ -132,16 +132,21 @@ final class TlsPair {
         return new Texts(Files.readString(keyFile, ISO_8859_1), Files.readString(certificateFile, ISO_8859_1));
     }
 
-    private static Loaded load(Texts texts) throws SSLException, GeneralSecurityException {
-        List<X509Certificate> chain = PemFiles.chain(texts.certificate());
+    private Loaded load(Texts texts) throws SSLException, GeneralSecurityException {
+        List<X509Certificate> found = PemFiles.certificates(texts.certificate());
+        // The other certificates follow the chain, because a client may reach its authority through them.
+        List<X509Certificate> sent = Stream.concat(
+                        PemFiles.chainOfFirst(found, clock.instant()).stream(), found.stream())
+                .distinct()
+                .toList();
         try {
             return new Loaded(
                     texts,
-                    context(texts.key(), chain),
-                    chain.get(0).getNotAfter().toInstant());
+                    context(texts.key(), sent),
+                    found.get(0).getNotAfter().toInstant());
         } catch (SSLException | GeneralSecurityException e) {
-            for (int i = 1; i < chain.size(); i++) {
-                if (fits(texts.key(), chain.get(i))) {
+            for (int i = 1; i < found.size(); i++) {
+                if (fits(texts.key(), found.get(i))) {
                     throw new GeneralSecurityException(
                             "the key's certificate is number " + (i + 1) + " in its file, but must be the first", e);
                 }
@@ -164,7 +169,7 @@ final class TlsPair {
         PrivateKey key = PemFiles.key(keyText, chain.get(0).getPublicKey());
         // Netty's native TLS cannot use keys such as Ed25519.
         SslProvider provider = List.of("RSA", "EC").contains(key.getAlgorithm()) ? null : SslProvider.JDK;
-        // Java's default key store rejects a chain with a duplicate or in another order, which clients accept.
+        // Java's default key store rejects certificates beside the chain, which clients accept.
         SslContext tls = SslContextBuilder.forServer(key, chain)
                 .keyStoreType("JKS")
                 .sslProvider(provider)

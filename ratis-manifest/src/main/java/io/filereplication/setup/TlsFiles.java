@@ -1,33 +1,24 @@
 package io.filereplication.setup;
 
-import java.io.ByteArrayInputStream;
+import io.filereplication.tls.PemFiles;
 import java.io.File;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.security.GeneralSecurityException;
-import java.security.KeyFactory;
 import java.security.PrivateKey;
 import java.security.PublicKey;
 import java.security.Signature;
-import java.security.cert.CertificateException;
-import java.security.cert.CertificateExpiredException;
-import java.security.cert.CertificateFactory;
-import java.security.cert.CertificateNotYetValidException;
+import java.security.cert.CertificateParsingException;
 import java.security.cert.X509Certificate;
-import java.security.spec.PKCS8EncodedKeySpec;
-import java.util.ArrayList;
-import java.util.Base64;
+import java.time.Instant;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.function.Consumer;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
-import javax.security.auth.x500.X500Principal;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
@@ -47,13 +38,16 @@ public final class TlsFiles {
     private static final String CERTIFICATE = "The TLS certificate (node.tls.certificate) ";
     private static final String TRUST = "The file of trusted certificates (node.tls.trust) ";
 
-    private static final Pattern PKCS8 = Pattern.compile("-----BEGIN PRIVATE KEY-----([^-]+)-----END PRIVATE KEY-----");
+    /** The extended key usages {@code clientAuth} and {@code anyExtendedKeyUsage}. */
+    private static final Set<String> CLIENT_USES = Set.of("1.3.6.1.5.5.7.3.2", "2.5.29.37.0");
+
     private static final Map<String, String> SIGNATURES = Map.of("RSA", "SHA256withRSA", "EC", "SHA256withECDSA");
 
     private TlsFiles() {}
 
     /**
-     * Checks all files in {@code parameters}. {@code warnings} gets a sentence for a certificate that is not valid now.
+     * Checks all files in {@code parameters}. {@code warnings} gets a sentence for a certificate that other members may
+     * reject.
      *
      * @throws IllegalArgumentException if Ratis cannot use a file; the message names the file and the way out
      */
@@ -76,13 +70,12 @@ public final class TlsFiles {
     }
 
     /**
-     * Gives {@code conf} its key and its certificates. Ratis fails on a file that has a certificate twice or in another
-     * order than the chain, so it gets the ordered chain instead of such a file. {@link #check} reports wrong files.
+     * Gives {@code conf} its key and the ordered chain, because Ratis reads fewer forms than {@link PemFiles}. Ratis
+     * gets the files themselves if they are not a known pair, and {@link #check} then reports what is wrong.
      */
     public static void setKeyPair(TlsConf.Builder conf, File key, File certificate, Consumer<String> warnings) {
-        List<X509Certificate> found = certificates(certificate);
-        List<X509Certificate> chain = chainOfFirst(found);
-        PrivateKey own = chain.equals(found) ? null : keyOf(chain.get(0), key);
+        List<X509Certificate> chain = PemFiles.chainOfFirst(certificates(certificate), Instant.now());
+        PrivateKey own = chain.isEmpty() ? null : keyOf(chain.get(0), key);
         if (own == null) {
             conf.setPrivateKey(new PrivateKeyConf(key)).setKeyCertificates(new CertificatesConf(certificate));
         } else {
@@ -91,26 +84,17 @@ public final class TlsFiles {
         }
     }
 
-    private static List<X509Certificate> chainOfFirst(List<X509Certificate> found) {
-        List<X509Certificate> chain = new ArrayList<>(found.stream().limit(1).toList());
-        for (int i = 0; i < chain.size(); i++) {
-            X500Principal issuer = chain.get(i).getIssuerX500Principal();
-            found.stream()
-                    .filter(each -> each.getSubjectX500Principal().equals(issuer) && !chain.contains(each))
-                    .findFirst()
-                    .ifPresent(chain::add);
-        }
-        return chain;
+    /** Like {@link #setKeyPair}, for the file of trusted certificates. */
+    public static CertificatesConf trusted(File file) {
+        List<X509Certificate> found = certificates(file);
+        return found.isEmpty() ? new CertificatesConf(file) : new CertificatesConf(found);
     }
 
-    /** Returns none if the file has another form. It may also contain the key. */
+    /** Returns none if the file has another form. */
     private static List<X509Certificate> certificates(File file) {
-        byte[] pem = PKCS8.matcher(text(file)).replaceAll("").strip().getBytes(StandardCharsets.ISO_8859_1);
         try {
-            return CertificateFactory.getInstance("X.509").generateCertificates(new ByteArrayInputStream(pem)).stream()
-                    .map(X509Certificate.class::cast)
-                    .toList();
-        } catch (CertificateException e) {
+            return PemFiles.certificates(text(file));
+        } catch (GeneralSecurityException | IllegalArgumentException e) {
             return List.of();
         }
     }
@@ -148,44 +132,58 @@ public final class TlsFiles {
 
     private static void checkKeyPair(File key, File certificate, Consumer<String> warnings) {
         checkCertificates(CERTIFICATE, certificate);
+        List<X509Certificate> found = certificates(certificate);
+        if (!found.isEmpty()) {
+            requireKeyOfFirst(found, key, certificate);
+        }
         try {
             SslContextBuilder.forServer(certificate, key);
         } catch (IllegalArgumentException e) {
             throw new IllegalArgumentException(KEY + key + " " + reason(key), e);
         }
-        List<X509Certificate> found = certificates(certificate);
         if (found.isEmpty()) {
             // Ratis can read the file, so the form is only unknown here.
             warnings.accept(CERTIFICATE + certificate + " could not be compared with its key");
+        } else {
+            warnIfNotValid(certificate, found.get(0), warnings);
+        }
+    }
+
+    private static void requireKeyOfFirst(List<X509Certificate> found, File key, File certificate) {
+        if (!SIGNATURES.containsKey(found.get(0).getPublicKey().getAlgorithm()) || !PemFiles.hasKey(text(key))) {
             return;
         }
-        if (SIGNATURES.containsKey(found.get(0).getPublicKey().getAlgorithm())
-                && PKCS8.matcher(text(key)).find()) {
-            int own = found.stream()
-                    .map(each -> keyOf(each, key) != null)
-                    .toList()
-                    .indexOf(true);
-            if (own < 0) {
-                throw new IllegalArgumentException(KEY + key + " does not belong to the certificate " + certificate
-                        + " (node.tls.certificate): name the key with which this certificate was requested");
-            }
-            if (own > 0) {
-                throw new IllegalArgumentException(CERTIFICATE + certificate + " has the key's certificate as number "
-                        + (own + 1) + ", but it must be the first: move it to the top");
-            }
+        int own = found.stream().map(each -> keyOf(each, key) != null).toList().indexOf(true);
+        if (own < 0) {
+            throw new IllegalArgumentException(KEY + key + " does not belong to the certificate " + certificate
+                    + " (node.tls.certificate): name the key with which this certificate was requested");
         }
-        warnIfNotValid(certificate, found.get(0), warnings);
+        if (own > 0) {
+            throw new IllegalArgumentException(CERTIFICATE + certificate + " has the key's certificate as number "
+                    + (own + 1) + ", but it must be the first: move it to the top");
+        }
     }
 
     /** Only warns, because members accept a certificate that they trust by itself, whatever its dates. */
     private static void warnIfNotValid(File file, X509Certificate certificate, Consumer<String> warnings) {
-        try {
-            certificate.checkValidity();
-        } catch (CertificateExpiredException | CertificateNotYetValidException e) {
+        if (!PemFiles.isValid(certificate, Instant.now())) {
             warnings.accept(CERTIFICATE + file + " is valid only from "
                     + certificate.getNotBefore().toInstant() + " to "
                     + certificate.getNotAfter().toInstant()
                     + ", so other members refuse it: renew it, and start the node again");
+        }
+        if (!allowsClientUse(certificate)) {
+            warnings.accept(CERTIFICATE + file + " is not valid for client authentication, so other members refuse it:"
+                    + " request one with the usages serverAuth and clientAuth, or use node.tls = secret instead");
+        }
+    }
+
+    private static boolean allowsClientUse(X509Certificate certificate) {
+        try {
+            List<String> uses = certificate.getExtendedKeyUsage();
+            return uses == null || uses.stream().anyMatch(CLIENT_USES::contains);
+        } catch (CertificateParsingException e) {
+            return false;
         }
     }
 
@@ -196,6 +194,9 @@ public final class TlsFiles {
                 + " -out NEW_FILE', and name the new file";
         if (text.contains("ENCRYPTED")) {
             return "has a password, and a node cannot ask for it" + convert;
+        }
+        if (text.contains("BEGIN PRIVATE KEY")) {
+            return "is damaged, or has an algorithm that Ratis cannot read: request a certificate for an RSA or EC key";
         }
         if (text.contains("PRIVATE KEY-----")) {
             return "is not in the form PKCS #8, which begins with '-----BEGIN PRIVATE KEY-----'" + convert;
@@ -215,14 +216,11 @@ public final class TlsFiles {
     private static @Nullable PrivateKey keyOf(X509Certificate certificate, File file) {
         PublicKey certified = certificate.getPublicKey();
         String algorithm = SIGNATURES.get(certified.getAlgorithm());
-        Matcher pem = PKCS8.matcher(text(file));
-        if (algorithm == null || !pem.find()) {
+        if (algorithm == null) {
             return null;
         }
         try {
-            PrivateKey key = KeyFactory.getInstance(certified.getAlgorithm())
-                    .generatePrivate(
-                            new PKCS8EncodedKeySpec(Base64.getMimeDecoder().decode(pem.group(1))));
+            PrivateKey key = PemFiles.key(text(file), certified);
             Signature signature = Signature.getInstance(algorithm);
             signature.initSign(key);
             byte[] signed = signature.sign();

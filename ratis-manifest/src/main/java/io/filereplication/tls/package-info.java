@@ -5,6 +5,7 @@
  * primary secret and accepts the keys of all present secrets. {@code TlsConnections} closes the connections of a
  * withdrawn secret. {@code EngineSettings} makes a server require a client's key and resume no session.
  * {@link io.filereplication.tls.TlsProbe} finds out why a member cannot be reached.
+ * {@link io.filereplication.tls.PemFiles} reads the keys and certificates of users who have their own authority.
  *
  * <p>A port never accepts both TLS and plain connections, so writes stop briefly when a cluster enables TLS. Ratis has
  * one setting for all peers of a server, and an attacker could force a client to fall back.

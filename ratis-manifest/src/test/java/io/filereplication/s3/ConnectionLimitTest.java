@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.setup.CertificateBundle;
+import io.filereplication.tls.PemFiles;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.SocketTimeoutException;
@@ -11,6 +12,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.security.KeyStore;
+import java.security.cert.Certificate;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -21,6 +23,7 @@ import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLEngine;
+import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManagerFactory;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
 import org.apache.ratis.thirdparty.io.netty.channel.embedded.EmbeddedChannel;
@@ -321,6 +324,16 @@ class ConnectionLimitTest extends WithEndpoint {
     }
 
     @Test
+    void sendsTheValidIssuerBeforeOthersOfItsName() throws Exception {
+        Path bundle = CertificateBundle.write(directory, "own expired-intermediate other-intermediate intermediate");
+        Path ordered = CertificateBundle.write(directory, "own intermediate expired-intermediate other-intermediate");
+        restart(builder -> builder.setTls(CertificateBundle.KEY, bundle));
+
+        assertThat(assertServesClientThatTrusts(CertificateBundle.ROOT))
+                .containsExactlyElementsOf(PemFiles.certificates(Files.readString(ordered)));
+    }
+
+    @Test
     void theErrorSaysIfTheCertificateOfTheKeyIsNotTheFirst() throws Exception {
         Path bundle = CertificateBundle.write(directory, "root intermediate own");
         S3Endpoint.Builder builder = S3Endpoint.newBuilder(s3, s3.endpoint.address(), s3.keys);
@@ -331,11 +344,12 @@ class ConnectionLimitTest extends WithEndpoint {
                 .hasMessageContaining("do not belong together");
     }
 
-    private void assertServesClientThatTrusts(Path certificate) throws Exception {
+    /** Returns the certificates that the endpoint has sent. */
+    private Certificate[] assertServesClientThatTrusts(Path certificate) throws Exception {
         KeyStore trusted = KeyStore.getInstance("PKCS12");
         trusted.load(null, null);
         trusted.setCertificateEntry(
-                "node", PemFiles.chain(Files.readString(certificate)).get(0));
+                "node", PemFiles.certificates(Files.readString(certificate)).get(0));
         TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
         trust.init(trusted);
         SSLContext context = SSLContext.getInstance("TLS");
@@ -346,6 +360,7 @@ class ConnectionLimitTest extends WithEndpoint {
                 new Call.Wire(context.getSocketFactory().createSocket(address.getAddress(), address.getPort()))) {
             assertThat(wire.write(s3.call("GET", "/").text()).read(true).all("Name"))
                     .containsExactly("sales");
+            return ((SSLSocket) wire.socket).getSession().getPeerCertificates();
         }
     }
 

@@ -2,6 +2,7 @@ package io.filereplication.s3;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.tls.PemFiles;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -35,7 +36,7 @@ class TlsPairTest {
     }
 
     private static X509Certificate certificate(String resource) throws Exception {
-        return PemFiles.chain(text(resource)).get(0);
+        return PemFiles.certificates(text(resource)).get(0);
     }
 
     private Path writeKey(String text) throws Exception {

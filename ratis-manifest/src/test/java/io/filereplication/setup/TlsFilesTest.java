@@ -4,8 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
 
 import java.io.File;
+import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.cert.CertificateFactory;
+import java.security.cert.X509Certificate;
 import java.util.ArrayList;
 import java.util.List;
 import org.apache.ratis.conf.Parameters;
@@ -51,8 +54,7 @@ class TlsFilesTest {
     @CsvSource({
         "ENCRYPTED PRIVATE KEY, '', has a password",
         "RSA PRIVATE KEY, 'Proc-Type: 4,ENCRYPTED', has a password",
-        "RSA PRIVATE KEY, '', is not in the form PKCS #8",
-        "EC PRIVATE KEY, '', is not in the form PKCS #8"
+        "OPENSSH PRIVATE KEY, '', is not in the form PKCS #8"
     })
     void aKeyInAnotherFormIsRejectedWithTheCommandThatConvertsIt(String kind, String header, String reason)
             throws Exception {
@@ -65,6 +67,120 @@ class TlsFilesTest {
                 .withMessageContaining("node.tls.key")
                 .withMessageContaining(key + " " + reason)
                 .withMessageContaining("'openssl pkcs8 -topk8 -nocrypt -in " + key + " -out NEW_FILE'");
+    }
+
+    /** Ratis reads the files of a program's own configuration. */
+    @Test
+    void aProgramsTraditionalKeyIsRejectedWithTheCommandThatConvertsIt() {
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> check(file("ec-key.pem"), CERTIFICATE, CERTIFICATE))
+                .withMessageContainingAll("is not in the form PKCS #8", "openssl pkcs8");
+    }
+
+    @Test
+    void aTraditionalKeyOfAnotherCertificateIsNotBlamedForItsForm() {
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> check(CertificateBundle.TRADITIONAL_KEY.toString(), CERTIFICATE, CERTIFICATE))
+                .withMessageContaining("does not belong to the certificate");
+    }
+
+    /** Returns the chain that a node with these files sends. */
+    private Iterable<X509Certificate> chainOfNode(Path key, Path certificate) {
+        TlsConf.Builder conf = TlsConf.newBuilder();
+        TlsFiles.setKeyPair(conf, key.toFile(), certificate.toFile(), warnings::add);
+        return conf.build().getKeyManager().getKeyCertificates().get();
+    }
+
+    private List<X509Certificate> certificates(String names) throws Exception {
+        try (InputStream in = Files.newInputStream(CertificateBundle.write(directory, names))) {
+            return CertificateFactory.getInstance("X.509").generateCertificates(in).stream()
+                    .map(X509Certificate.class::cast)
+                    .toList();
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "own other-intermediate intermediate, own intermediate",
+        "own expired-intermediate root intermediate, own intermediate root",
+        "own other-intermediate expired-intermediate, own expired-intermediate"
+    })
+    void amongIssuersOfOneNameANodePrefersOneThatVerifiesAndIsValid(String inFile, String sent) throws Exception {
+        Iterable<X509Certificate> chain =
+                chainOfNode(CertificateBundle.KEY, CertificateBundle.write(directory, inFile));
+
+        assertThat(chain).containsExactlyElementsOf(certificates(sent));
+    }
+
+    @Test
+    void aNodeReadsTheFormsThatToolsAndEditorsWrite() throws Exception {
+        String pem = Files.readString(CertificateBundle.write(directory, "own root intermediate"));
+        String key = Files.readString(CertificateBundle.TRADITIONAL_KEY);
+        byte[] pkcs7 = CertificateFactory.getInstance("X.509")
+                .generateCertPath(certificates("own"))
+                .getEncoded("PKCS7");
+        Path file = directory.resolve("certificate");
+
+        for (String text : List.of(
+                "\uFEFF" + pem,
+                pem.replace("\n", "\r\n"),
+                pem.replace("-\n-", "--"),
+                pem.replace("-----BEGIN", "subject=CN = a-b\n-----BEGIN") + "the end",
+                pem.replace(" CERTIFICATE", " X509 CERTIFICATE"),
+                pem.replace(" CERTIFICATE", " TRUSTED CERTIFICATE"),
+                key + pem)) {
+            assertThat(chainOfNode(CertificateBundle.TRADITIONAL_KEY, Files.writeString(file, text)))
+                    .as(text)
+                    .containsExactlyElementsOf(certificates("own intermediate root"));
+        }
+        assertThat(chainOfNode(CertificateBundle.KEY, Files.write(file, pkcs7)))
+                .containsExactlyElementsOf(certificates("own"));
+        assertThat(warnings).isEmpty();
+    }
+
+    @Test
+    void aNodeReadsAKeyWhoseLabelNamesTheOtherForm() throws Exception {
+        Path certificate = CertificateBundle.write(directory, "own");
+
+        for (String key : List.of(
+                Files.readString(CertificateBundle.KEY).replace("PRIVATE", "EC PRIVATE"),
+                Files.readString(CertificateBundle.TRADITIONAL_KEY).replace("EC PRIVATE", "PRIVATE"))) {
+            assertThat(chainOfNode(Files.writeString(directory.resolve("key"), key), certificate))
+                    .hasSize(1);
+        }
+    }
+
+    @Test
+    void aKeyOfAnotherAlgorithmIsNotBlamedForItsForm() {
+        String both = file("ed25519-key-and-certificate.pem");
+
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> check(both, both, CERTIFICATE))
+                .withMessageContaining("request a certificate for an RSA or EC key");
+    }
+
+    @Test
+    void anAuthorityThatIsCommentedOutIsNotTrusted() throws Exception {
+        String former = Files.readString(CertificateBundle.write(directory, "other-root"))
+                .replaceAll("(?m)^", "# ");
+        Path trust = Files.writeString(directory.resolve("trust"), former + Files.readString(CertificateBundle.ROOT));
+
+        assertThat(TlsFiles.trusted(trust.toFile()).get()).containsExactlyElementsOf(certificates("root"));
+    }
+
+    @Test
+    void aCertificateWithoutClientUseIsReported() throws Exception {
+        Path both = CertificateBundle.write(directory, "server-and-client");
+        Path serverOnly = CertificateBundle.write(directory, "server-only");
+
+        for (Path certificate : List.of(both, serverOnly)) {
+            check(CertificateBundle.KEY.toString(), certificate.toString(), CERTIFICATE);
+            assertThat(chainOfNode(CertificateBundle.KEY, certificate)).hasSize(1);
+        }
+
+        assertThat(warnings)
+                .hasSize(2)
+                .allMatch(line -> line.contains(serverOnly + " is not valid for client authentication"));
     }
 
     @Test
