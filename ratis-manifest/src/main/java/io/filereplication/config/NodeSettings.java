@@ -35,7 +35,6 @@ import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
-import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.SizeInBytes;
 import org.jspecify.annotations.Nullable;
@@ -469,7 +468,7 @@ public record NodeSettings(
         File trust = file(home, values, NodeKeys.TLS_TRUST, warnings);
         GrpcTlsConfig.Builder builder = GrpcTlsConfig.newBuilder()
                 .setName(NodeKeys.value(values, NodeKeys.ID))
-                .setTrustCertificates(new TlsConf.CertificatesConf(trust))
+                .setTrustCertificates(TlsFiles.trusted(trust))
                 .setMutualTls(true);
         TlsFiles.setKeyPair(builder, key, certificate, warnings);
         GrpcTlsConfig conf = builder.build();

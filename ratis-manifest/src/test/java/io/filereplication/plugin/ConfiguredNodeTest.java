@@ -117,6 +117,29 @@ class ConfiguredNodeTest {
         assertThat(second.files().awaitLocal(FILE, BOUND)).succeedsWithin(BOUND);
     }
 
+    @Test
+    void nodesAcceptATraditionalKeyAndCertificatesWithoutALineBreakBetweenThem() throws Exception {
+        Path chain = joined("own other-intermediate expired-intermediate intermediate");
+        Path trust = joined("other-root root");
+        String[] settings = {
+            "node.tls.key", CertificateBundle.TRADITIONAL_KEY.toString(),
+            "node.tls.certificate", chain.toString(),
+            "node.tls.trust", trust.toString()
+        };
+        FileReplicationNode first = cluster.start(n1.configured(List.of(n1, n2), settings));
+        FileReplicationNode second = cluster.start(n2.configured(List.of(n1, n2), settings));
+        await().atMost(BOUND).until(() -> first.group().fullyCaughtUp());
+
+        first.files().put(FILE, source, NONE);
+
+        assertThat(second.files().awaitLocal(FILE, BOUND)).succeedsWithin(BOUND);
+    }
+
+    private Path joined(String names) throws IOException {
+        Path bundle = CertificateBundle.write(directory, names);
+        return Files.writeString(bundle, Files.readString(bundle).replace("-\n-", "--"));
+    }
+
     private FileReplicationNode.Builder withChain(EmbeddedMember member, String names) throws IOException {
         return member.configured(
                 List.of(n1, n2),
