@@ -115,7 +115,7 @@ final class DiskProbeTest {
 
     @Test
     void noRootIsConfirmedBeforeTheRaftDirectoryIsOpen() {
-        probe = new DiskProbe(root, () -> null, health);
+        probe = new DiskProbe(root, () -> null, health, hasWritten -> true);
 
         probe.probe();
 
