@@ -249,15 +249,15 @@ public final class GroupFiles {
      * Subscribes the parts to the log. Call this once, when the store can reach the {@link #puller}, because the log
      * may be running already.
      *
-     * @param onUnrecordedLosses called before a snapshot if the store has closed with losses that its journal lacks.
-     *     May throw to prevent the snapshot
+     * @param onUnrecordedClaims called before a snapshot if the store has closed with claims for the trash that its
+     *     journal lacks. May throw to prevent the snapshot
      */
-    public void subscribe(Runnable onUnrecordedLosses) {
+    public void subscribe(Runnable onUnrecordedClaims) {
         log.manifest().addListener(wrappers.listener(puller));
-        // A start does not replay the entries that a snapshot covers, so their losses must be in the journal first.
+        // A start does not replay the entries that a snapshot covers, so their claims must be in the journal first.
         log.manifest().beforeSnapshots(() -> {
-            if (!store.recordLosses()) {
-                onUnrecordedLosses.run();
+            if (!store.recordTrashClaims()) {
+                onUnrecordedClaims.run();
             }
         });
         // An entry in the session tells the other members that this log has reached the session's start.

@@ -212,8 +212,8 @@ public class InMemoryFileReplication implements FileReplication {
         }
     }
 
-    /** A file that has lost its path. {@code isLost} is false for a hidden file and for the old path of a move. */
-    private record Earlier(DeletedFile file, Content content, boolean isLost) {}
+    /** A file that has lost its path. {@code goesToTrash} is false for a hidden file and for the old path of a move. */
+    private record Earlier(DeletedFile file, Content content, boolean goesToTrash) {}
 
     /** Returns the bytes of a file that is or was registered, or null. */
     private synchronized @Nullable Content find(FileEntry entry) {
@@ -531,7 +531,7 @@ public class InMemoryFileReplication implements FileReplication {
     public synchronized List<DeletedFile> versions(String prefix) {
         prefixes.check(prefix);
         return deleted.values().stream()
-                .filter(Earlier::isLost)
+                .filter(Earlier::goesToTrash)
                 .map(Earlier::file)
                 .filter(file -> file.entry().path().startsWith(prefix))
                 .sorted(Comparator.comparing((DeletedFile file) -> file.entry().path())
@@ -552,7 +552,7 @@ public class InMemoryFileReplication implements FileReplication {
 
     private synchronized List<EmptiedTrash> empty(Predicate<FilePath> isMeant) {
         LongSummaryStatistics sizes = deleted.values().stream()
-                .filter(Earlier::isLost)
+                .filter(Earlier::goesToTrash)
                 .map(earlier -> earlier.file().entry())
                 .filter(entry -> isMeant.test(entry.path()))
                 .collect(Collectors.summarizingLong(FileEntry::sizeBytes));
@@ -658,8 +658,8 @@ public class InMemoryFileReplication implements FileReplication {
                         .toList());
         for (FileEntry old : left) {
             Content content = Objects.requireNonNull(former.get(old.path()));
-            boolean isLost = Names.isForTrash(old) && !isMoved.test(old);
-            deleted.put(Key.of(old), new Earlier(new DeletedFile(old, now), content, isLost));
+            boolean goesToTrash = Names.isForTrash(old) && !isMoved.test(old);
+            deleted.put(Key.of(old), new Earlier(new DeletedFile(old, now), content, goesToTrash));
         }
         for (FileEntry entry : after) {
             deleted.remove(Key.of(entry));

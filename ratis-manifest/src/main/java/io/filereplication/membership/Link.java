@@ -14,7 +14,7 @@ import org.apache.ratis.protocol.exceptions.RaftException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The facts about this node's link to one member, and the {@link #verdict} that follows from them.
+ * The facts about this node's link to one member, and the {@link #assessment} that follows from them.
  *
  * <p>A wrong MTU drops log entries, but Raft does not notice that, because heartbeats pass. The entries are blocked if
  * they have waited for ten rounds without any of these signs, and then until a large probe passes:
@@ -26,8 +26,8 @@ import org.jspecify.annotations.Nullable;
  *   <li>It refuses the connection of that probe, so it has just gone down.
  * </ul>
  *
- * <p>That verdict needs evidence, because Ratis counts a paused member as heard for an election timeout. A round counts
- * only shortly after a reply, and a reply must have arrived while a large probe was pending.
+ * <p>That assessment needs evidence, because Ratis counts a paused member as heard for an election timeout. A round
+ * counts only shortly after a reply, and a reply must have arrived while a large probe was pending.
  *
  * <p>Time is counted in rounds of about a second, so a pause of this process does not make its peers look unreachable.
  * Thread-safe. Does no I/O.
@@ -79,7 +79,7 @@ final class Link {
      * @param dropsEntries true if log entries are blocked in either direction
      * @param needsConnectionTest true if Ratis's own connection should be tested in this round
      */
-    record Verdict(
+    record Assessment(
             NodeId member,
             State raft,
             State data,
@@ -177,12 +177,12 @@ final class Link {
     }
 
     /** A pure function of the facts. {@code isLinkFull} is true while files fill this node's link. */
-    synchronized Verdict verdict(boolean isLinkFull) {
+    synchronized Assessment assessment(boolean isLinkFull) {
         // A Raft port that replies to heartbeats is not blocked, even if the probes time out.
         boolean isOnlyHeard = raft.state() == State.BLOCKED && sample.heartbeat() != Heartbeat.NONE;
         int limit = isLinkFull ? BLOCKED_ENTRIES_ROUNDS_OF_FULL_LINK : BLOCKED_ENTRIES_ROUNDS;
         boolean isBlocked = wasBlocked || (isProbeOvertaken && stalledRounds >= limit);
-        return new Verdict(
+        return new Assessment(
                 member,
                 isOnlyHeard ? State.DOUBTFUL : raft.state(),
                 data.state(),
@@ -283,7 +283,7 @@ final class Link {
             stalledRounds = hasAdvanced ? 0 : stalledRounds + (silentRounds <= RECENT_REPLY_ROUNDS ? 1 : 0);
             isProbeOvertaken = stalledRounds > DOUBTFUL_ENTRIES_ROUNDS
                     && (isProbeOvertaken || (silentRounds == 0 && pending.contains(Probe.LARGE)));
-            State entries = verdict(isLinkFull).entries();
+            State entries = assessment(isLinkFull).entries();
             wasBlocked = entries == State.BLOCKED;
             if (entriesWait && !hasAdvanced) {
                 due.add(Probe.ARRIVALS);

@@ -4,9 +4,9 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.fetch.Chain;
+import io.filereplication.membership.Link.Assessment;
 import io.filereplication.membership.Link.Probe;
 import io.filereplication.membership.Link.State;
-import io.filereplication.membership.Link.Verdict;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.ReachReport;
 import io.filereplication.status.StatusMessages;
@@ -33,9 +33,9 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Probes the {@link Link} to each member, and combines the verdicts. Raft needs only the leader's own connections, but
- * a write needs both directions and both ports. In each round, a voter requests the {@link ReachReport} of each other
- * voter, which also tests the Raft port, and connects to its data port.
+ * Probes the {@link Link} to each member, and combines the assessments. Raft needs only the leader's own connections,
+ * but a write needs both directions and both ports. In each round, a voter requests the {@link ReachReport} of each
+ * other voter, which also tests the Raft port, and connects to its data port.
  *
  * <p>One thread at a time calls {@link #observe}, {@link #probeEntries} and {@link #probe}, once a second. Any thread
  * may call the other methods. Never blocks.
@@ -118,7 +118,7 @@ public final class Reachability {
     public void forStalledConnections(BiConsumer<NodeId, BooleanSupplier> test) {
         links.forEach((id, link) -> {
             long progress = link.connectionProgress();
-            if (link.verdict(isLinkFull).needsConnectionTest()) {
+            if (link.assessment(isLinkFull).needsConnectionTest()) {
                 test.accept(id, () -> link.connectionProgress() == progress);
             }
         });
@@ -201,7 +201,7 @@ public final class Reachability {
 
     /** Returns this node's report of which voters it can reach. */
     public ReachReport report() {
-        List<Verdict> all = verdicts();
+        List<Assessment> all = assessments();
         Predicate<ReachReport> confirms = report -> report.reached().contains(self);
         return new ReachReport(
                 self,
@@ -209,7 +209,7 @@ public final class Reachability {
                 isElectable.getAsBoolean(),
                 select(all, peer -> peer.isReached() && reachesThis(peer, confirms))
                         .size(),
-                select(all, Verdict::isReached),
+                select(all, Assessment::isReached),
                 select(all, peer -> peer.raft() == State.BLOCKED),
                 select(all, peer -> peer.data() == State.BLOCKED),
                 entriesBlocked(),
@@ -223,14 +223,14 @@ public final class Reachability {
      */
     public void arrange(Chain chain, String site) {
         Map<String, String> known = new HashMap<>(Map.of(self.value(), site));
-        for (Verdict peer : verdicts()) {
+        for (Assessment peer : assessments()) {
             String id = peer.member().value();
             known.put(id, peer.report() == null ? "" : peer.report().sites().getOrDefault(id, ""));
         }
         sites = site.isEmpty() || probed.isEmpty() ? Map.of() : known;
         boolean isAgreed =
                 reports().stream().allMatch(other -> order(other.sites()).equals(order(sites)));
-        Set<NodeId> replying = select(verdicts(), peer -> peer.raft() == State.OPEN);
+        Set<NodeId> replying = select(assessments(), peer -> peer.raft() == State.OPEN);
         Predicate<NodeId> mayRelay = id -> replying.contains(id) && (isAgreed || site.equals(known.get(id.value())));
         chain.arrange(order(sites), sites.isEmpty() ? any -> true : mayRelay);
     }
@@ -245,7 +245,7 @@ public final class Reachability {
      * stable.
      */
     int possibleLinks() {
-        return select(verdicts(), peer -> !peer.isBlocked() && reachesThis(peer, report -> !report.isBlocked(self)))
+        return select(assessments(), peer -> !peer.isBlocked() && reachesThis(peer, report -> !report.isBlocked(self)))
                 .size();
     }
 
@@ -253,22 +253,22 @@ public final class Reachability {
      * Returns true if the peer can connect to this node. A peer of an older build sends no report, and is assumed to
      * connect unless another voter reports this node as blocked.
      */
-    private boolean reachesThis(Verdict peer, Predicate<ReachReport> confirms) {
+    private boolean reachesThis(Assessment peer, Predicate<ReachReport> confirms) {
         ReachReport report = peer.report();
         return report != null ? confirms.test(report) : reports().stream().noneMatch(other -> other.isBlocked(self));
     }
 
-    /** The verdicts on the other voters. */
-    private List<Verdict> verdicts() {
-        return allVerdicts().filter(peer -> probed.contains(peer.member())).toList();
+    /** The assessments on the other voters. */
+    private List<Assessment> assessments() {
+        return allAssessments().filter(peer -> probed.contains(peer.member())).toList();
     }
 
-    private Stream<Verdict> allVerdicts() {
-        return links.values().stream().map(link -> link.verdict(isLinkFull));
+    private Stream<Assessment> allAssessments() {
+        return links.values().stream().map(link -> link.assessment(isLinkFull));
     }
 
-    private static Set<NodeId> select(List<Verdict> verdicts, Predicate<Verdict> filter) {
-        return verdicts.stream().filter(filter).map(Verdict::member).collect(Collectors.toSet());
+    private static Set<NodeId> select(List<Assessment> assessments, Predicate<Assessment> filter) {
+        return assessments.stream().filter(filter).map(Assessment::member).collect(Collectors.toSet());
     }
 
     /** The other voters, or none if this node is no voter. */
@@ -279,27 +279,27 @@ public final class Reachability {
 
     /** The recent reports of the other voters. */
     Collection<ReachReport> reports() {
-        return verdicts().stream()
+        return assessments().stream()
                 .filter(peer -> peer.raft() == State.OPEN)
-                .map(Verdict::report)
+                .map(Assessment::report)
                 .filter(Objects::nonNull)
                 .toList();
     }
 
     /** The voters and listeners that get no log entries from this node. */
     private Set<NodeId> entriesBlocked() {
-        return select(allVerdicts().toList(), peer -> peer.entries() == State.BLOCKED);
+        return select(allAssessments().toList(), peer -> peer.entries() == State.BLOCKED);
     }
 
     /** The voters that have sent no report: those of an older build, and those that have never replied. */
     public Set<NodeId> withoutReport() {
-        return select(verdicts(), peer -> peer.report() == null);
+        return select(assessments(), peer -> peer.report() == null);
     }
 
     /** The running voters with which this node cannot exchange files, each with the reason. */
     public Map<NodeId, String> withoutFiles() {
         Map<NodeId, String> reasons = new TreeMap<>();
-        for (Verdict peer : verdicts()) {
+        for (Assessment peer : assessments()) {
             if (peer.obstacle() != null && peer.obstacle().isDataPort()) {
                 reasons.put(peer.member(), peer.obstacle().describe("it"));
             }
@@ -312,7 +312,7 @@ public final class Reachability {
      * false if too few others could do better, because a group without a leader would also lose its readiness.
      */
     public boolean isUnableToReplicate() {
-        if (verdicts().stream().noneMatch(Verdict::dropsEntries)) {
+        if (assessments().stream().noneMatch(Assessment::dropsEntries)) {
             return false;
         }
         Set<NodeId> all = new HashSet<>(others());
@@ -346,7 +346,7 @@ public final class Reachability {
     /** One problem for each running member to which, or from which, a port or the log entries are blocked. */
     public List<Problem> problems() {
         List<Problem> all = new ArrayList<>();
-        for (Verdict peer : verdicts()) {
+        for (Assessment peer : assessments()) {
             if (peer.obstacle() != null) {
                 String ports = peer.obstacle().describe(peer.member().value());
                 String suspects = peer.obstacle().failedLookup() == null ? "firewalls" : "the name server";

@@ -324,7 +324,7 @@ final class GroupParts implements AutoCloseable {
 
     /** Subscribes the parts to the events of the parts that were created before them. */
     private void subscribe() {
-        files.subscribe(this::onUnrecordedLosses);
+        files.subscribe(this::onUnrecordedClaims);
         // A leader acknowledges its entries to nobody, so only applying them reports their arrival.
         manifest.addListener(raft.participation);
         if (stateMachine != null) {
@@ -344,7 +344,7 @@ final class GroupParts implements AutoCloseable {
     }
 
     /** The server still applies entries, and takes snapshots, after the store has closed. */
-    private void onUnrecordedLosses() {
+    private void onUnrecordedClaims() {
         if (stateMachine != null) {
             throw new CancellationException("The files of " + this + " are closed");
         }

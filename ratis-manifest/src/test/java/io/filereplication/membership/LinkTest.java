@@ -3,9 +3,9 @@ package io.filereplication.membership;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.NodeId;
+import io.filereplication.membership.Link.Assessment;
 import io.filereplication.membership.Link.Probe;
 import io.filereplication.membership.Link.State;
-import io.filereplication.membership.Link.Verdict;
 import io.filereplication.membership.Reachability.Backlog;
 import io.filereplication.membership.Reachability.Heartbeat;
 import io.filereplication.membership.Reachability.Sample;
@@ -25,7 +25,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /**
- * Tables of histories and their verdicts. A history is a list of phases, such as {@code 3 RAFT DATA; 4 RAFT}. Each
+ * Tables of histories and their assessments. A history is a list of phases, such as {@code 3 RAFT DATA; 4 RAFT}. Each
  * phase has a number of rounds, and the {@link Fact}s of each of them.
  */
 final class LinkTest {
@@ -80,7 +80,7 @@ final class LinkTest {
         SUSPECT
     }
 
-    private Verdict after(String history) {
+    private Assessment after(String history) {
         for (String phase : history.split("; ", -1)) {
             String[] words = phase.split(" ", -1);
             List<Fact> facts = Stream.of(words).skip(1).map(Fact::valueOf).toList();
@@ -88,7 +88,7 @@ final class LinkTest {
                 run(facts);
             }
         }
-        return link.verdict(isLinkFull);
+        return link.assessment(isLinkFull);
     }
 
     /** Runs one round in the order of {@link Reachability}. */
@@ -99,7 +99,7 @@ final class LinkTest {
         link.observe(
                 new Sample(backlog(facts), heartbeat(facts), confirmed, facts.contains(Fact.LISTENER)),
                 facts.contains(Fact.STARTING));
-        if (link.verdict(isLinkFull).needsConnectionTest()) {
+        if (link.assessment(isLinkFull).needsConnectionTest()) {
             connectionTests.add(round);
         }
         Set<Probe> due =
@@ -189,11 +189,11 @@ final class LinkTest {
             full link, after a minute  | 61 RAFT DATA INBOUND FULL      | OPEN     | OPEN     | it cannot connect to the Raft port of this node
             """)
     void ports(String name, String history, State raft, State data, @Nullable String obstacle) {
-        Verdict verdict = after(history);
+        Assessment assessment = after(history);
 
-        assertThat(verdict.raft()).isEqualTo(raft);
-        assertThat(verdict.data()).isEqualTo(data);
-        assertThat(verdict.obstacle() == null ? null : verdict.obstacle().describe("it"))
+        assertThat(assessment.raft()).isEqualTo(raft);
+        assertThat(assessment.data()).isEqualTo(data);
+        assertThat(assessment.obstacle() == null ? null : assessment.obstacle().describe("it"))
                 .isEqualTo(obstacle);
     }
 
@@ -243,10 +243,10 @@ final class LinkTest {
             blocked, and then down        | 11 BEAT ENTRIES; 21 QUIET ENTRIES                        | OPEN
             """)
     void entries(String name, String history, State entries) {
-        Verdict verdict = after(history);
+        Assessment assessment = after(history);
 
-        assertThat(verdict.entries()).isEqualTo(entries);
-        assertThat(verdict.dropsEntries()).isEqualTo(entries == State.BLOCKED);
+        assertThat(assessment.entries()).isEqualTo(entries);
+        assertThat(assessment.dropsEntries()).isEqualTo(entries == State.BLOCKED);
     }
 
     @ParameterizedTest(name = "{0}")

@@ -252,8 +252,8 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public boolean recordLosses() {
-        return files.recordLosses();
+    public boolean recordTrashClaims() {
+        return files.recordTrashClaims();
     }
 
     @Override

@@ -38,10 +38,10 @@ final class Hold {
     /**
      * The end of a hold.
      *
-     * @param verdict null if the hold was dropped, for example because its file was registered
+     * @param ending null if the hold was dropped, for example because its file was registered
      * @param promise the response, if the worker has promised the file
      */
-    record Outcome(Job.@Nullable Verdict verdict, @Nullable HoldAnswer promise) {}
+    record Outcome(Job.@Nullable Ending ending, @Nullable HoldAnswer promise) {}
 
     Hold(FileEntry entry, long nowNanos) {
         this.entry = entry;
@@ -54,9 +54,9 @@ final class Hold {
         return ended.getNow(null);
     }
 
-    Job.@Nullable Verdict verdict() {
+    Job.@Nullable Ending ending() {
         Outcome outcome = outcome();
-        return outcome == null ? null : outcome.verdict();
+        return outcome == null ? null : outcome.ending();
     }
 
     /** Hands the inline bytes to the job, because this object is remembered for minutes. */

@@ -10,7 +10,7 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
 import io.filereplication.fetch.Chain;
-import io.filereplication.pull.Job.Verdict;
+import io.filereplication.pull.Job.Ending;
 import io.filereplication.store.PromiseResult;
 import io.filereplication.store.PullStore.Evidence;
 import io.filereplication.time.Deadline;
@@ -227,9 +227,9 @@ final class HoldRequests {
             Hold hold = item.wait.hold;
             if (hold != null && hold.outcome() == null) {
                 item.await(hold, now);
-            } else if (hold != null && hold.verdict() == Verdict.KEPT) {
+            } else if (hold != null && hold.ending() == Ending.KEPT) {
                 verified.add(item);
-            } else if (hold != null && hold.verdict() != null) {
+            } else if (hold != null && hold.ending() != null) {
                 item.failed = hold;
             }
         }
@@ -328,7 +328,7 @@ final class HoldRequests {
         if (hold == null || hold != item.wait.hold) {
             return () -> HoldAnswer.fetching(earlier.accumulateAndGet(progress(item, hold), Math::max));
         }
-        if (failed != null && failed.verdict() == Verdict.NO_ROOM) {
+        if (failed != null && failed.ending() == Ending.NO_ROOM) {
             return () -> HoldAnswer.NO_ROOM;
         }
         if (hold.isRunning || failed != null) {
@@ -343,13 +343,13 @@ final class HoldRequests {
      * because the requester judges such a file by its progress over all attempts.
      */
     private @Nullable HoldAnswer lastResponse(Item item, Hold.Outcome outcome) {
-        if (outcome.verdict() == Verdict.KEPT) {
+        if (outcome.ending() == Ending.KEPT) {
             return Objects.requireNonNullElse(outcome.promise(), HoldAnswer.BUSY);
         }
-        if (outcome.verdict() == null) {
+        if (outcome.ending() == null) {
             return HoldAnswer.queued(parts.counters().progress());
         }
-        if (outcome.verdict() == Verdict.NO_ROOM) {
+        if (outcome.ending() == Ending.NO_ROOM) {
             return HoldAnswer.NO_ROOM;
         }
         return item.isSmall() ? HoldAnswer.BUSY : null;

@@ -80,7 +80,8 @@ record Job(Purpose purpose, List<Item> items) {
         }
     }
 
-    enum Verdict {
+    /** How the attempt at one item has ended. */
+    enum Ending {
         /** The bytes are verified, complete and durable, but have no path yet. */
         KEPT,
         /** The file is already at its path, with the right content. */
@@ -112,24 +113,24 @@ record Job(Purpose purpose, List<Item> items) {
      * The result for one item.
      *
      * @param reason for logs and the status
-     * @param startsAt the peer to try first next time, if the verdict is {@link Verdict#OTHER_PEER}; otherwise null
+     * @param startsAt the peer to try first next time, if the ending is {@link Ending#OTHER_PEER}; otherwise null
      * @param promise the response to a hold request, if the worker has promised the file
      * @param denials null unless this attempt has found that no member has the file
      */
     record Result(
             Item item,
-            Verdict verdict,
+            Ending ending,
             String reason,
             Findings findings,
             @Nullable NodeId startsAt,
             @Nullable HoldAnswer promise,
             LostFiles.@Nullable Denials denials) {
-        Result(Item item, Verdict verdict, String reason) {
-            this(item, verdict, reason, item.findings(), null, null, null);
+        Result(Item item, Ending ending, String reason) {
+            this(item, ending, reason, item.findings(), null, null, null);
         }
 
         Result withPromise(@Nullable HoldAnswer response) {
-            return new Result(item, verdict, reason, findings, startsAt, response, denials);
+            return new Result(item, ending, reason, findings, startsAt, response, denials);
         }
     }
 }

@@ -14,7 +14,7 @@ import io.filereplication.fetch.ResumableFile;
 import io.filereplication.fetch.Route;
 import io.filereplication.fetch.SignOfLife;
 import io.filereplication.fetch.Stripes;
-import io.filereplication.pull.Job.Verdict;
+import io.filereplication.pull.Job.Ending;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.store.PullStore;
 import io.filereplication.time.Backoff;
@@ -37,8 +37,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * One attempt to get the bytes of a file. The attempt checks this node's disk, requests the missing bytes from one peer
- * after another, and ends with a {@link Verdict}. Its decisions depend on the kind of an exception, never on the
- * message.
+ * after another, and reports an {@link Ending}. Its decisions depend on the kind of an exception, never on the message.
  *
  * <p>A checksum mismatch ends the attempt, and the next one starts at another peer. Going on quietly with the next peer
  * would hide an integrity problem.
@@ -86,7 +85,7 @@ final class PullAttempt {
     private @Nullable Stripes stripes;
 
     private @Nullable PrefixDigests digests;
-    private @Nullable Verdict verdict;
+    private @Nullable Ending ending;
     private String reason = "not begun";
 
     PullAttempt(PullParts parts, Job.Item item, Route route, Set<NodeId> membersAtStart) {
@@ -114,10 +113,10 @@ final class PullAttempt {
         try {
             PullStore.Presence presence = parts.files().lookUp(entry);
             if (presence == PullStore.Presence.HERE) {
-                end(Verdict.HERE, "it is here");
+                end(Ending.HERE, "it is here");
             } else if (presence == PullStore.Presence.UNKNOWN
                     && !item.findings().skipsPath()) {
-                end(Verdict.UNKNOWN_CONTENT, "the content of the file at its path is unknown");
+                end(Ending.UNKNOWN_CONTENT, "the content of the file at its path is unknown");
             } else if (presence == PullStore.Presence.UNKNOWN) {
                 hasUnreadableCopy = true;
                 item.mayExist().set(true);
@@ -138,7 +137,7 @@ final class PullAttempt {
         }
         parts.counters().storageFailure(LOG, "{}: cannot look at its path; will retry", entry.version(), e);
         if (item.occasion() != Occasion.HOLD && known.entry().hasContentOf(entry)) {
-            end(Verdict.BLOCKED, String.valueOf(e.getMessage()));
+            end(Ending.BLOCKED, String.valueOf(e.getMessage()));
         }
     }
 
@@ -189,7 +188,7 @@ final class PullAttempt {
         long startNanos = parts.nanoTime();
         OptionalLong hashed = file().position() > 0 ? OptionalLong.of(0) : file().resume(this::isStopped);
         if (hashed.isEmpty()) {
-            end(Verdict.BUSY, "cancelled while its partial file was hashed");
+            end(Ending.BUSY, "cancelled while its partial file was hashed");
             return;
         }
         if (hashed.getAsLong() > 0) {
@@ -204,15 +203,15 @@ final class PullAttempt {
     /** This node's disk failed, so another peer would not help. */
     private void diskFailed(StorageException e) {
         if (e.kind() == StorageException.Kind.NO_ROOM) {
-            end(Verdict.NO_ROOM, String.valueOf(e.getMessage()));
+            end(Ending.NO_ROOM, String.valueOf(e.getMessage()));
         } else if (e.kind() == StorageException.Kind.BUSY) {
-            end(Verdict.BUSY, String.valueOf(e.getMessage()));
+            end(Ending.BUSY, String.valueOf(e.getMessage()));
         } else {
             parts.counters().storageFailure(LOG, "{}: storage failure; will retry", entry.version(), e);
             if (route instanceof Route.Relayed) {
                 parts.files().relayFailed(entry);
             }
-            end(Verdict.FAILED, "storage failure");
+            end(Ending.FAILED, "storage failure");
         }
     }
 
@@ -241,7 +240,7 @@ final class PullAttempt {
             if (peer == null) {
                 attempt.endWithoutPeers();
             } else if (attempt.isStopped()) {
-                attempt.end(Verdict.BUSY, "cancelled before the request");
+                attempt.end(Ending.BUSY, "cancelled before the request");
             } else if (batch.size() < Fetcher.MAX_BATCH) {
                 batch.add(attempt);
             }
@@ -385,7 +384,7 @@ final class PullAttempt {
                 return;
             }
             switch (why.kind()) {
-                case CANCELLED -> end(Verdict.BUSY, "cancelled during the fetch");
+                case CANCELLED -> end(Ending.BUSY, "cancelled during the fetch");
                 case CHECKSUM_MISMATCH -> onChecksumMismatch(sender(peer), String.valueOf(why.getMessage()));
                 case UNREACHABLE, BUSY, FILE_NOT_ON_PEER, BAD_OFFSET, AUTHENTICATION, UNSUPPORTED_VERSION ->
                     peerFailed(peer, why.kind()); // a dead or silent peer is unreachable
@@ -459,7 +458,7 @@ final class PullAttempt {
             // Otherwise every later attempt would fail at this peer.
             sentBadBytes.retainAll(Set.of(peer));
         }
-        end(Verdict.FAILED, peer + " sent corrupt bytes");
+        end(Ending.FAILED, peer + " sent corrupt bytes");
         parts.peers().fetcher().reportMismatch(peer, entry);
     }
 
@@ -476,30 +475,30 @@ final class PullAttempt {
                 .map(failure -> failure.getKey() + ": " + failure.getValue().documentedName())
                 .collect(Collectors.joining(", "));
         if (peerFailures.containsValue(FetchException.Kind.BUSY)) {
-            end(Verdict.BUSY, "peers were busy or behind (" + summary + ")");
+            end(Ending.BUSY, "peers were busy or behind (" + summary + ")");
         } else if (!peers.isEmpty()) {
             String own = hasUnreadableCopy ? "this node cannot read its copy, and " : "";
-            end(Verdict.FAILED, own + "no peer sent the file (" + summary + ")");
+            end(Ending.FAILED, own + "no peer sent the file (" + summary + ")");
         } else {
             parts.counters().add(PullNumber.PEER_LOOKUP_FAILURE);
             end(
-                    Verdict.NO_PEER,
+                    Ending.NO_PEER,
                     "there is no peer to ask: no other member is known, or authentication with all of them failed");
         }
     }
 
     private void endComplete(PrefixDigests all) {
         digests = all;
-        end(Verdict.KEPT, "complete");
+        end(Ending.KEPT, "complete");
     }
 
-    private void end(Verdict how, String why) {
-        verdict = how;
+    private void end(Ending how, String why) {
+        ending = how;
         reason = why;
     }
 
     boolean hasEnded() {
-        return verdict != null;
+        return ending != null;
     }
 
     /**
@@ -507,7 +506,7 @@ final class PullAttempt {
      * {@link #onKept}.
      */
     boolean isComplete() {
-        return verdict == Verdict.KEPT;
+        return ending == Ending.KEPT;
     }
 
     /** Returns true if the pull has ended, or the puller closes. */
@@ -525,7 +524,7 @@ final class PullAttempt {
             diskFailed(failure);
         } else if (failure != null) {
             parts.counters().storageFailure(LOG, "cannot publish {}; will retry", entry.version(), failure);
-            end(Verdict.FAILED, PublishWorker.describe(failure));
+            end(Ending.FAILED, PublishWorker.describe(failure));
         }
     }
 
@@ -549,8 +548,7 @@ final class PullAttempt {
         var denials = isLost && !membersAtStart.isEmpty()
                 ? new LostFiles.Denials(membersAtStart, Set.copyOf(unconfirmed))
                 : null;
-        return new Job.Result(
-                item, Objects.requireNonNull(verdict, "not ended"), reason, findings, null, null, denials);
+        return new Job.Result(item, Objects.requireNonNull(ending, "not ended"), reason, findings, null, null, denials);
     }
 
     private Stream<NodeId> others(Set<NodeId> members) {

@@ -8,9 +8,9 @@ import io.filereplication.fetch.Route;
 import io.filereplication.fetch.RoutePlanner;
 import io.filereplication.fetch.RoutePlanner.Purpose;
 import io.filereplication.fetch.RoutePlanner.Wanted;
+import io.filereplication.pull.Job.Ending;
 import io.filereplication.pull.Job.Item;
 import io.filereplication.pull.Job.Result;
-import io.filereplication.pull.Job.Verdict;
 import io.filereplication.store.PromiseResult;
 import io.filereplication.store.PullStore;
 import io.filereplication.store.PullStore.Evidence;
@@ -126,7 +126,7 @@ final class PullWorker {
                 // Each file is put back at the head of the queue, so reporting them in reverse preserves their order.
                 others.addFirst(new Result(
                         item,
-                        Verdict.OTHER_PEER,
+                        Ending.OTHER_PEER,
                         "starts at another peer",
                         item.findings(),
                         attempt.peer(),
@@ -159,7 +159,7 @@ final class PullWorker {
         List<Item> missing = new ArrayList<>();
         for (Item item : items) {
             if (hashAndPromise(item) != HashedCopy.NONE) {
-                intact.add(new Result(item, Verdict.KEPT, "an intact copy is here"));
+                intact.add(new Result(item, Ending.KEPT, "an intact copy is here"));
             } else {
                 missing.add(item);
             }
@@ -217,7 +217,7 @@ final class PullWorker {
     }
 
     private static boolean isKeptForHold(Result result) {
-        return result.verdict() == Verdict.KEPT && result.item().occasion() == Occasion.HOLD;
+        return result.ending() == Ending.KEPT && result.item().occasion() == Occasion.HOLD;
     }
 
     // Steps that registered files and files to hold share.
@@ -325,10 +325,10 @@ final class PullWorker {
             PullStore.Presence presence = files.verify(entry, NO_RATE_LIMIT);
             parts.counters().time(startNanos, (timings, elapsed) -> timings.verified(entry.sizeBytes(), elapsed));
             if (presence == PullStore.Presence.HERE) {
-                return new Result(item, Verdict.HERE, "the file here is this version");
+                return new Result(item, Ending.HERE, "the file here is this version");
             }
             doubt(entry);
-            return new Result(item, Verdict.OTHER_CONTENT, "the file here has other content");
+            return new Result(item, Ending.OTHER_CONTENT, "the file here has other content");
         } catch (StorageException e) {
             parts.counters().storageFailure(LOG, "cannot verify {}, so this node fetches it again", entry.version(), e);
             try {
@@ -336,7 +336,7 @@ final class PullWorker {
             } catch (StorageException doubtFailure) {
                 parts.counters().storageFailure(LOG, "cannot mark {} for verification", entry.version(), doubtFailure);
             }
-            return new Result(item, Verdict.UNREADABLE, "cannot verify the file here");
+            return new Result(item, Ending.UNREADABLE, "cannot verify the file here");
         }
     }
 

@@ -87,7 +87,7 @@ final class Collector {
     private final Journal journal;
     private final KeptFiles kept;
     private final PartialNames partials;
-    final Losses losses;
+    final TrashClaims trashClaims;
     final Trash trash;
     private final DigestStore digests;
     private final Concatenations concatenations;
@@ -107,7 +107,7 @@ final class Collector {
 
     // These three counters estimate how much is waiting for collection. They are atomic because the apply thread
     // updates them and must not block.
-    private final AtomicLong lostBytes = new AtomicLong();
+    private final AtomicLong bytesForTrash = new AtomicLong();
     private final AtomicLong removedFiles = new AtomicLong();
     private final AtomicLong secondNames = new AtomicLong();
 
@@ -143,7 +143,7 @@ final class Collector {
                 log,
                 limits,
                 file -> dropDigests(file.sha256(), file.sizeBytes()));
-        this.losses = new Losses(journal, kept, trash, host);
+        this.trashClaims = new TrashClaims(journal, kept, trash, host);
         this.collecting = host.scheduler().newLock();
     }
 
@@ -154,7 +154,7 @@ final class Collector {
     void opened() {
         if (!isOpened) {
             kept.opened();
-            losses.opened();
+            trashClaims.opened();
             isOpened = true;
         }
     }
@@ -172,7 +172,7 @@ final class Collector {
         old.stream()
                 .filter(MoveDetector.among(old, effect.published()))
                 .map(Names::of)
-                .forEach(losses::endMove);
+                .forEach(trashClaims::endMove);
         removed(old.stream()
                 .map(entry -> kept.get(Names.of(entry)))
                 .filter(file -> file != null && file.isRemoved())
@@ -198,7 +198,7 @@ final class Collector {
         // locking the file's name.
         long round = host.round().getAsLong();
         Kept known = kept.get(used.name());
-        Kept file = known == null ? null : losses.review(known);
+        Kept file = known == null ? null : trashClaims.review(known);
         if (file == null || !file.hasFile() || isNeeded(file, name -> true)) {
             return;
         }
@@ -216,7 +216,7 @@ final class Collector {
     // Classification of kept files.
 
     boolean isForTrash(Kept file) {
-        return file.isLost() && trash.takes(deleted(file));
+        return file.goesToTrash() && trash.takes(deleted(file));
     }
 
     private static boolean isExempt(Kept file) {
@@ -308,7 +308,7 @@ final class Collector {
                 return List.of();
             }
             preparation.run();
-            Stream.of(lostBytes, removedFiles, secondNames).forEach(estimate -> estimate.set(0));
+            Stream.of(bytesForTrash, removedFiles, secondNames).forEach(estimate -> estimate.set(0));
             try {
                 kept.syncLinks(kept.all());
             } catch (StorageException e) {
@@ -340,7 +340,7 @@ final class Collector {
 
     private List<Kept> unneeded() {
         List<Kept> all = kept.records()
-                .map(losses::review)
+                .map(trashClaims::review)
                 .filter(file -> file.hasFile() && !isExempt(file))
                 .toList();
         Predicate<String> isMissing =
@@ -348,9 +348,9 @@ final class Collector {
         List<Kept> unneeded = all.stream()
                 .filter(file -> !isNeeded(file, isMissing))
                 .collect(Collectors.toCollection(ArrayList::new));
-        if (unneeded.stream().anyMatch(losses::isMoving)) {
+        if (unneeded.stream().anyMatch(trashClaims::isMoving)) {
             Set<Sha256> lacking = missingEntries().map(FileEntry::sha256).collect(Collectors.toSet());
-            if (unneeded.removeIf(file -> losses.isMoving(file) && lacking.contains(file.sha256()))) {
+            if (unneeded.removeIf(file -> trashClaims.isMoving(file) && lacking.contains(file.sha256()))) {
                 schedule(LONG_ROUND_END_DELAY, Kept.NEVER);
             }
         }
@@ -393,23 +393,27 @@ final class Collector {
     }
 
     private void removeAll(List<Kept> free, long round) throws StorageException {
-        List<Kept> lost = new ArrayList<>();
+        List<Kept> forTrash = new ArrayList<>();
         for (Kept file : free) {
-            var unused = isForTrash(file) ? lost.add(file) : remove(file, round, null);
+            if (isForTrash(file)) {
+                forTrash.add(file);
+            } else {
+                remove(file, round, null);
+            }
         }
-        lost.sort(Comparator.comparing(file -> deleted(file).at()));
-        for (int from = 0; from < lost.size(); from += Trash.BATCH_FILES) {
-            moveToTrash(lost.subList(from, Math.min(lost.size(), from + Trash.BATCH_FILES)), round);
+        forTrash.sort(Comparator.comparing(file -> deleted(file).at()));
+        for (int from = 0; from < forTrash.size(); from += Trash.BATCH_FILES) {
+            moveToTrash(forTrash.subList(from, Math.min(forTrash.size(), from + Trash.BATCH_FILES)), round);
         }
     }
 
-    private static DeletedFile deleted(Kept lost) {
-        return Objects.requireNonNull(lost.removal()).file();
+    private static DeletedFile deleted(Kept file) {
+        return Objects.requireNonNull(file.removal()).file();
     }
 
-    private void moveToTrash(List<Kept> lost, long round) throws StorageException {
-        Map<DeletedFile, Kept> files = lost.stream().collect(Collectors.toMap(Collector::deleted, file -> file));
-        LongStream intact = lost.stream()
+    private void moveToTrash(List<Kept> forTrash, long round) throws StorageException {
+        Map<DeletedFile, Kept> files = forTrash.stream().collect(Collectors.toMap(Collector::deleted, file -> file));
+        LongStream intact = forTrash.stream()
                 .filter(file -> file.isReadable() && ContentIndex.covers(file.sizeBytes()))
                 .mapToLong(file -> Trash.fingerprint(file.name(), file.lastSeen()));
         try {
@@ -421,7 +425,7 @@ final class Collector {
         } catch (StorageException e) {
             log.failure(LOG, "cannot move deleted files to the trash", e);
             if (e.kind() == StorageException.Kind.NO_ROOM) {
-                freeSpaceForTrashList(lost, round);
+                freeSpaceForTrashList(forTrash, round);
             }
         }
     }
@@ -430,7 +434,7 @@ final class Collector {
      * Frees space when the disk is too full even for the trash's list of files. Deletes garbage if there is any, and
      * otherwise the oldest deleted files. The next collection retries writing the list.
      */
-    private void freeSpaceForTrashList(List<Kept> lost, long round) throws StorageException {
+    private void freeSpaceForTrashList(List<Kept> forTrash, long round) throws StorageException {
         abandonOnce();
         boolean hasGarbage = concatenations.discardEarly();
         for (Kept file : unneeded()) {
@@ -442,9 +446,9 @@ final class Collector {
             hurry();
             return;
         }
-        long needed = Trash.LIST_BYTES_PER_FILE * lost.size();
+        long needed = Trash.LIST_BYTES_PER_FILE * forTrash.size();
         needed = trash.free(needed, 0) ? 0 : needed;
-        for (Kept file : lost) {
+        for (Kept file : forTrash) {
             if (needed > 0 && disk.isLastName(file.place()) && remove(file, round, null)) {
                 needed -= TrashLimits.countedBytes(file.sizeBytes());
             }
@@ -472,8 +476,8 @@ final class Collector {
             return false;
         }
         journal.neverWrite(file.removal());
-        losses.endMove(file.name());
-        if (place == null && file.isLost()) {
+        trashClaims.endMove(file.name());
+        if (place == null && file.goesToTrash()) {
             trash.leftEarly(deleted(file));
         }
         if (place == null && ContentIndex.covers(file.sizeBytes())) {
@@ -521,10 +525,11 @@ final class Collector {
                         .filter(file -> mayBeSelected.test(file) && !file.isRemoved() && !isSecondName(file))
                         .toList();
             }
-            waiting = losses.all()
+            waiting = trashClaims
+                    .all()
                     .filter(file -> isSelected.test(file.entry().path()))
                     .toList();
-            discarded = losses.discard(isSelected);
+            discarded = trashClaims.discard(isSelected);
             sizes = trash.empty(path, isSelected);
         } finally {
             collecting.unlock();
@@ -532,7 +537,7 @@ final class Collector {
         List<String> others = unlisted.stream().map(Kept::name).toList();
         // Counts the files that still have to be deleted. Files that a running put needs are not waited for.
         LongSupplier remaining =
-                () -> discarded.stream().filter(losses::remains).count()
+                () -> discarded.stream().filter(trashClaims::remains).count()
                         + others.stream()
                                 .map(kept::get)
                                 .filter(current -> current != null
@@ -551,7 +556,7 @@ final class Collector {
         }
         disk.sync(Names.KEPT);
         waiting.stream()
-                .filter(file -> file.isLost() && !losses.remains(file))
+                .filter(file -> file.goesToTrash() && !trashClaims.remains(file))
                 .forEach(file -> sizes.accept(file.entry().sizeBytes()));
         return new Emptied(sizes.getCount(), sizes.getSum(), remaining.getAsLong());
     }
@@ -568,12 +573,12 @@ final class Collector {
             boolean isSecondName = !file.isRemoved() && isSecondName(file);
             secondNames.addAndGet(isSecondName ? 1 : 0);
             removedFiles.addAndGet(file.isRemoved() ? 1 : 0);
-            lostBytes.addAndGet(file.isLost() ? TrashLimits.countedBytes(file.sizeBytes()) : 0);
+            bytesForTrash.addAndGet(file.goesToTrash() ? TrashLimits.countedBytes(file.sizeBytes()) : 0);
             pause = isSecondName || isForTrash(file) ? pause : ROUND_END_DELAY;
         }
         boolean isUrgent = secondNames.get() >= MAX_SECOND_NAMES
                 || removedFiles.get() >= Trash.BATCH_FILES
-                || trash.isFarExceededBy(lostBytes.get());
+                || trash.isFarExceededBy(bytesForTrash.get());
         if (!files.isEmpty() && isAllowed()) {
             schedule(isUrgent ? URGENT_ROUND_END_DELAY : pause, round);
         }

@@ -647,9 +647,9 @@ final class Kept {
     }
 
     /** Returns true if the file belongs in the trash, because a user has deleted or replaced it without moving it. */
-    boolean isLost() {
+    boolean goesToTrash() {
         Removed removal = removal();
-        return removal != null && removal.isLost();
+        return removal != null && removal.goesToTrash();
     }
 
     /** Returns true if {@code entry} or a later registration of its content was removed. */

@@ -312,7 +312,7 @@ final class Publisher {
     private List<PublishedFile> run(Switch fileSwitch, List<FilePath> taken, boolean isAtomic) throws StorageException {
         List<PublishedFile> removed;
         try {
-            removed = fileSwitch.run(parts.now(), manifest.appliedIndex(), parts.losses(), isAtomic);
+            removed = fileSwitch.run(parts.now(), manifest.appliedIndex(), parts.trashClaims(), isAtomic);
         } catch (StorageException e) {
             taken.forEach(path -> noteRemoval(path, e));
             throw e;

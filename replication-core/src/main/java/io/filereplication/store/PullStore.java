@@ -48,7 +48,7 @@ public interface PullStore extends StoreQueries, FileSource {
 
     /**
      * Compares the kept files with the manifest, because an installed snapshot skips puts and deletes. Call
-     * {@link #recordLosses} afterwards, or a restart treats the deleted files as garbage. From memory.
+     * {@link #recordTrashClaims} afterwards, or a restart treats the deleted files as garbage. From memory.
      */
     void snapshotInstalled();
 
@@ -59,7 +59,7 @@ public interface PullStore extends StoreQueries, FileSource {
      * @return false if the store has closed with decisions that it has not written. A failure of the disk is only
      *     logged
      */
-    boolean recordLosses();
+    boolean recordTrashClaims();
 
     // Checking the files at their paths.
 

@@ -302,7 +302,7 @@ final class Puts {
 
         @Override
         public void registered(FileEntry entry) {
-            parts.losses().registered(entry);
+            parts.trashClaims().registered(entry);
         }
     }
 

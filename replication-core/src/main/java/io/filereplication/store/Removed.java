@@ -7,28 +7,28 @@ import java.time.Instant;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An entry that was deleted or replaced. {@link Losses} decides what becomes of its bytes.
+ * An entry that was deleted or replaced. {@link TrashClaims} decides what becomes of its bytes.
  *
- * @param isLost true if a user has lost the file, so that it belongs in the trash. False for a hidden file, an empty
- *     marker of S3, the old path of a moved file, and after the trash was emptied
+ * @param goesToTrash true if the file belongs in the trash. False for a hidden file, an empty marker of S3, the old
+ *     path of a moved file, and after the trash was emptied
  */
-record Removed(DeletedFile file, boolean isLost) {
+record Removed(DeletedFile file, boolean goesToTrash) {
     /**
      * The deletion time that the journal stores for a file that must bypass the trash. Older builds treat such a file
      * as expired.
      */
-    private static final Instant NOT_LOST = Instant.ofEpochMilli(-1);
+    private static final Instant BYPASSES_TRASH = Instant.ofEpochMilli(-1);
 
     Removed {
-        isLost = isLost && Names.isForTrash(file.entry());
+        goesToTrash = goesToTrash && Names.isForTrash(file.entry());
     }
 
     static Removed ofJournal(DeletedFile file) {
-        return new Removed(file, !file.at().equals(NOT_LOST));
+        return new Removed(file, !file.at().equals(BYPASSES_TRASH));
     }
 
     DeletedFile toJournal() {
-        return isLost ? file : new DeletedFile(entry(), NOT_LOST);
+        return goesToTrash ? file : new DeletedFile(entry(), BYPASSES_TRASH);
     }
 
     /** Returns a copy of this removal whose file is deleted permanently instead of moving to the trash. */

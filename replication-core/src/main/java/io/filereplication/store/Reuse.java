@@ -280,7 +280,7 @@ final class Reuse {
 
     /** Writes the bytes of a small moved file into its partial file, which the pull fsyncs with its batch. */
     private void copyFromOldPath(FileEntry entry) {
-        for (FilePath old : parts.losses().oldPaths(entry.sha256())) {
+        for (FilePath old : parts.trashClaims().oldPaths(entry.sha256())) {
             for (String place : List.of(old.value(), Names.inKept(Names.of(old, entry.sha256())))) {
                 try (Disk.Reader in = disk.read(place)) {
                     if (in != null
@@ -338,9 +338,9 @@ final class Reuse {
                     LOG.debug("{} cannot be linked", place.onDisk(), e);
                 } else if (e.kind() == StorageException.Kind.NO_LINKS) {
                     found = kept.adopt(place.onDisk(), place.name(), entry.path(), true);
-                    Removed lost = new Removed(restored, true);
-                    kept.update(place.name(), now -> now.takenFromTrash(lost));
-                    journal.writeLater(lost);
+                    Removed removal = new Removed(restored, true);
+                    kept.update(place.name(), now -> now.takenFromTrash(removal));
+                    journal.writeLater(removal);
                     parts.trash().renamed(place);
                 } else {
                     throw e;

@@ -100,8 +100,8 @@ record StoreParts(
         return collector.trash;
     }
 
-    Losses losses() {
-        return collector.losses;
+    TrashClaims trashClaims() {
+        return collector.trashClaims;
     }
 
     ManifestView manifest() {

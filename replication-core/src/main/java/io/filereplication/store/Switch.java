@@ -366,23 +366,23 @@ final class Switch {
      * @param isAtomic true if the paths belong to one change
      * @return the files that lost their path and were not replaced
      */
-    List<PublishedFile> run(long nowMillis, long appliedIndex, Losses losses, boolean isAtomic)
+    List<PublishedFile> run(long nowMillis, long appliedIndex, TrashClaims trashClaims, boolean isAtomic)
             throws StorageException {
         try {
-            return change(nowMillis, appliedIndex, losses, isAtomic);
+            return change(nowMillis, appliedIndex, trashClaims, isAtomic);
         } finally {
             copies.forEach(kept::release);
         }
     }
 
-    private List<PublishedFile> change(long nowMillis, long appliedIndex, Losses losses, boolean isAtomic)
+    private List<PublishedFile> change(long nowMillis, long appliedIndex, TrashClaims trashClaims, boolean isAtomic)
             throws StorageException {
         journal.begin(taken);
         findTaken();
         keepOldFiles(false);
         JournalRecord record = JournalRecord.ofSwitch(
                 nowMillis, appliedIndex, given.stream().map(file -> file.file).toList(), List.copyOf(taken));
-        losses.leaving(journal.leaving(record));
+        trashClaims.leaving(journal.leaving(record));
         journal.write(record);
         // No file may be skipped in a multi-file change. The same applies if an old file must be moved away first,
         // because skipping its replacement would leave the path empty.

@@ -58,8 +58,8 @@ import org.slf4j.LoggerFactory;
  * each directory. The entries stay on the disk, because a mass delete must not need more heap than the files did. The
  * price is that a start reads all lists.
  *
- * <p>A lost file waits in {@code kept/} until its round is over, and the collector then brings it here. For users it is
- * in the trash from the start, so listings and sizes include the waiting files.
+ * <p>A deleted file waits in {@code kept/} until its round is over, and the collector then brings it here. For users it
+ * is in the trash from the start, so listings and sizes include the waiting files.
  *
  * <p>Files leave when their time is over, when they are published again, and on request. The oldest leave early if the
  * trash is too large or a new file needs the space.
@@ -324,12 +324,12 @@ public final class Trash {
         return !isExpired(file.at()) && TrashLimits.countedBytes(file.entry().sizeBytes()) <= maxBytes;
     }
 
-    private boolean isExpired(Instant lostAt) {
-        return maxBytes == 0 || timeLeft(lostAt).compareTo(Duration.ZERO) <= 0;
+    private boolean isExpired(Instant removedAt) {
+        return maxBytes == 0 || timeLeft(removedAt).compareTo(Duration.ZERO) <= 0;
     }
 
-    private Duration timeLeft(Instant lostAt) {
-        return limits.time().minus(Duration.between(lostAt, clock.instant()));
+    private Duration timeLeft(Instant removedAt) {
+        return limits.time().minus(Duration.between(removedAt, clock.instant()));
     }
 
     /** Returns true if waiting files of this size should not wait long. */
@@ -500,7 +500,7 @@ public final class Trash {
         return isDone.getAsBoolean();
     }
 
-    /** Counts and logs a lost file that was deleted, here or on its way here, unless its time was over. */
+    /** Counts and logs a file that was deleted permanently, here or on its way here, unless its time was over. */
     public void leftEarly(DeletedFile file) {
         if (!isExpired(file.at())) {
             earlyFiles.incrementAndGet();

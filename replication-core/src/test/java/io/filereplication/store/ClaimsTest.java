@@ -431,7 +431,7 @@ final class ClaimsTest {
         fixture.scheduler.executeWith(task -> {});
         apply(FIRST);
         apply(SECOND);
-        store.recordLosses();
+        store.recordTrashClaims();
         disk = disk.losePower();
         start();
 
@@ -443,11 +443,11 @@ final class ClaimsTest {
         hold(FIRST, ONE);
         apply(FIRST);
         store.close();
-        assertThat(store.recordLosses()).isTrue();
+        assertThat(store.recordTrashClaims()).isTrue();
 
         apply(SECOND);
 
-        assertThat(store.recordLosses()).isFalse();
+        assertThat(store.recordTrashClaims()).isFalse();
     }
 
     @Test

@@ -575,7 +575,7 @@ final class JournalTest {
 
         failToForgetRemoved(journal);
 
-        assertThat(openAfterPowerLoss().takeRemoved(Stream::of)).isNotEmpty().noneMatch(Removed::isLost);
+        assertThat(openAfterPowerLoss().takeRemoved(Stream::of)).isNotEmpty().noneMatch(Removed::goesToTrash);
     }
 
     @Test

@@ -251,7 +251,7 @@ final class KeptTest {
                         file.hasUnsyncedLink() ? "link" : "",
                         file.registration() != null ? "entry" : "",
                         file.isRemoved() ? "removal" : "",
-                        file.isLost() ? "loss" : "")
+                        file.goesToTrash() ? "loss" : "")
                 .filter(claim -> !claim.isEmpty())
                 .toList();
     }

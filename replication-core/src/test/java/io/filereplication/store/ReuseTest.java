@@ -319,7 +319,7 @@ final class ReuseTest {
         fixture.manifest.delete(A.path(), 2);
         register(B);
         store.deregistered(List.of(A), List.of(B));
-        store.recordLosses();
+        store.recordTrashClaims();
         restart();
 
         assertThat(receive(B)).isTrue();

@@ -22,9 +22,9 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Decides which files a user has lost, and so belong in the {@link Trash}. <b>Only the log says what is lost:</b> each
- * deleted or replaced entry is lost, unless the same change has {@linkplain MoveDetector moved} it. It does not matter
- * whether this node has published the file, or in which switches.
+ * Decides which removed files belong in the {@link Trash}. <b>Only the log decides that:</b> each deleted or replaced
+ * entry goes to the trash, unless the same change has {@linkplain MoveDetector moved} it. It does not matter whether
+ * this node has published the file, or in which switches.
  *
  * <p>The decision is a claim in the file's {@link Kept} record, and the {@link Journal} makes it durable. Installing a
  * snapshot reports no individual deletes. The scan that follows finds the deleted files that were published, and
@@ -33,7 +33,7 @@ import java.util.stream.Stream;
  * <p>Thread-safe. After {@link #load}, no method blocks or does I/O, because the thread that applies the log calls
  * some.
  */
-final class Losses {
+final class TrashClaims {
     /**
      * Above this number of kept records, deleting a published file creates a record only if the file must bypass the
      * trash. This bounds the heap that a mass delete needs.
@@ -63,7 +63,7 @@ final class Losses {
 
     private volatile boolean isReplaying = true;
 
-    Losses(Journal journal, KeptFiles kept, Trash trash, StoreHost host) {
+    TrashClaims(Journal journal, KeptFiles kept, Trash trash, StoreHost host) {
         this.journal = journal;
         this.kept = kept;
         this.trash = trash;
@@ -84,12 +84,14 @@ final class Losses {
                 journal.takeRemoved(() -> kept.all().map(Kept::removal).filter(Objects::nonNull)).stream()
                         .filter(file -> kept.get(file.name()) != null)
                         .toList();
-        Set<FileEntry> collected = trash.arrivedAmong(
-                decided.stream().filter(Removed::isLost).map(Removed::entry).collect(Collectors.toSet()));
+        Set<FileEntry> collected = trash.arrivedAmong(decided.stream()
+                .filter(Removed::goesToTrash)
+                .map(Removed::entry)
+                .collect(Collectors.toSet()));
         for (Removed file : decided) {
             if (!collected.contains(file.entry())) {
                 kept.update(file.name(), known -> known.removed(file));
-                if (!file.isLost()) {
+                if (!file.goesToTrash()) {
                     moving.put(file.name(), file.entry().path()); // moved, or else discarded
                 }
             }
@@ -100,13 +102,13 @@ final class Losses {
         isReplaying = false;
     }
 
-    private Removed removed(FileEntry entry, boolean isLost) {
-        return removed(entry, isLost, host.clock().millis());
+    private Removed removed(FileEntry entry, boolean goesToTrash) {
+        return removed(entry, goesToTrash, host.clock().millis());
     }
 
     /** The files of one change or switch must get the same time, because an operator selects a removal by its time. */
-    private static Removed removed(FileEntry entry, boolean isLost, long atMillis) {
-        return new Removed(new DeletedFile(entry, Instant.ofEpochMilli(atMillis)), isLost);
+    private static Removed removed(FileEntry entry, boolean goesToTrash, long atMillis) {
+        return new Removed(new DeletedFile(entry, Instant.ofEpochMilli(atMillis)), goesToTrash);
     }
 
     /**
@@ -125,7 +127,7 @@ final class Losses {
             Removed removed = removed(entry, !isMove, atMillis);
             boolean isAwaited = !journal.lists(entry) && isAwaited(entry);
             boolean isPublished = isAtPath(entry);
-            boolean needsRecord = isAwaited || (isPublished && (kept.size() < MAX_RECORDS || !removed.isLost()));
+            boolean needsRecord = isAwaited || (isPublished && (kept.size() < MAX_RECORDS || !removed.goesToTrash()));
             if (isJournaled && !isPublished) {
                 kept.update(removed.name(), Kept::removalReplayed);
                 continue;
@@ -196,13 +198,13 @@ final class Losses {
             Kept file = kept.update(Names.of(entry), known -> {
                 Removed logged = known.removal();
                 Removed removed = logged != null && logged.covers(entry)
-                        ? (isOvertaken ? logged : removed(logged.entry(), logged.isLost(), atMillis))
+                        ? (isOvertaken ? logged : removed(logged.entry(), logged.goesToTrash(), atMillis))
                         : removed(entry, true, atMillis);
                 return known.pathTaken(removed);
             });
             Removed removed = Objects.requireNonNull(file.removal());
             if (isOvertaken
-                    || removed.isLost() != implied.isLost()
+                    || removed.goesToTrash() != implied.goesToTrash()
                     || !removed.entry().equals(entry)) {
                 journal.writeLater(removed);
             }
@@ -320,7 +322,9 @@ final class Losses {
         // If the journal does not match the manifest, deleted files stay until an operator intervenes, so list them
         // even if the trash is disabled.
         boolean isTrashDisabled = trash.maxBytes() == 0 && journal.trusts(manifest);
-        return isTrashDisabled ? Stream.of() : all().filter(Removed::isLost).map(Removed::file);
+        return isTrashDisabled
+                ? Stream.of()
+                : all().filter(Removed::goesToTrash).map(Removed::file);
     }
 
     /** See {@link LocalFiles#deleted}. The stream reads the disk. */
@@ -330,7 +334,7 @@ final class Losses {
 
     boolean isWaiting(FileEntry entry) {
         Kept file = kept.get(Names.of(entry));
-        return file != null && file.isLost() && !journal.lists(entry);
+        return file != null && file.goesToTrash() && !journal.lists(entry);
     }
 
     TrashStatus status() {
