@@ -206,6 +206,7 @@
                 <root>${project.basedir}/../replication-core/src/test/java</root>
                 <root>${project.basedir}/../ratis-manifest/src/test/java</root>
                 <root>${project.basedir}/../integration-tests/src/test/java</root>
+                <root>${project.basedir}/../integration-tests/examples/large-values/src/main/java</root>
               </compileSourceRoots>
               <compilerArgs combine.children="append">
                 <arg>${errorprone.flags} -Xep:NullAway:OFF</arg>

@@ -140,6 +140,16 @@
               </includes>
             </configuration>
           </execution>
+          <execution>
+            <!-- LargeValueIT runs the classes of that example in a test cluster. -->
+            <id>default-testCompile</id>
+            <configuration>
+              <compileSourceRoots>
+                <root>${project.build.testSourceDirectory}</root>
+                <root>${project.basedir}/examples/large-values/src/main/java</root>
+              </compileSourceRoots>
+            </configuration>
+          </execution>
         </executions>
       </plugin>
       <plugin>

@@ -88,6 +88,10 @@ public final class FileEntry {
         return originNodeId;
     }
 
+    /**
+     * The time at which the file got its present bytes, by the writer's clock. A put of the same bytes keeps this time,
+     * and so do a move and a restore. To expire files by their last write, keep that time in an attribute.
+     */
     public Instant createdAt() {
         return Instant.ofEpochMilli(createdAtMillis);
     }

@@ -13,7 +13,8 @@ import java.util.List;
  * counts once, whichever methods the application overrides, and a switch is queued or dropped as a whole. Later events
  * are dropped until the application has drained the queue, and {@link #onMissed} then reports how many. When the node
  * closes, queued events are dropped and no callback begins afterwards. {@code close()} neither interrupts nor awaits a
- * running callback.
+ * running callback. The next start does not report these events, not even through {@link #onMissed}, so compare
+ * {@link FileReplication#list} with your own state when the node becomes ready.
  */
 public interface FileEvents {
     /**

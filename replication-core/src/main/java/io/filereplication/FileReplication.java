@@ -42,6 +42,9 @@ import org.jspecify.annotations.Nullable;
  *       object. A callback can wait for a chain of any length that it has started, if its stages do not block.
  * </ol>
  *
+ * <p><b>Order:</b> asynchronous writes can overtake each other, even those of one thread to one path. If their order
+ * matters, wait for one future before you begin the next write.
+ *
  * <p><b>Threads:</b> thread-safe. A {@link ManifestListener} must not call a blocking method, because it would
  * deadlock: such a call throws {@link IllegalStateException}. A group runs 256 callbacks at once, and has a reserve of
  * 256 threads for the calls that your threads make meanwhile. The chains of callbacks have threads of their own, down
@@ -68,6 +71,9 @@ public interface FileReplication {
      * the old version until Raft has committed the new one. Blocks until the file is registered, and then up to 30 s
      * until it is published here; see {@link FileChange#commit}.
      *
+     * <p>A put of the bytes and attributes that the path already has changes nothing. The entry keeps its
+     * {@link FileEntry#createdAt}, and {@link FileChange#expect} does not notice that put.
+     *
      * <p>No program may write to the source meanwhile; see {@link FileChange#put(FilePath, Path, Attributes)}.
      */
     FileEntry put(FilePath path, Path source, Attributes attributes)
@@ -85,7 +91,10 @@ public interface FileReplication {
     FileEntry put(FilePath path, ReadableByteChannel source, Attributes attributes)
             throws IOException, StorageException, InterruptedException;
 
-    /** Like {@link #put(FilePath, Path, Attributes)}, but runs on a worker. */
+    /**
+     * Like {@link #put(FilePath, Path, Attributes)}, but runs on a worker. The source must stay in place, unchanged,
+     * until the future completes.
+     */
     CompletableFuture<FileEntry> putAsync(FilePath path, Path source, Attributes attributes);
 
     /**
@@ -332,10 +341,11 @@ public interface FileReplication {
     /**
      * Completes when a verified copy of {@code path} is on this node's disk, and {@link #open(FileEntry)} accepts it.
      * The file then has its path below the storage root, unless a later change or another program has replaced or
-     * deleted it. This node pulls the file before those that nobody waits for, and hashes it again if another program
-     * has touched it. Fails with {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with
-     * {@link ChangeRefusedException} if the file is missing on a node that has left the group. Closing the node cancels
-     * the future.
+     * deleted it. On a node that lags, the plain path can still pass through an earlier change afterwards, so use
+     * {@link #open(FileEntry)} or {@link #link} to read exactly this version. This node pulls the file before those
+     * that nobody waits for, and hashes it again if another program has touched it. Fails with
+     * {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with {@link ChangeRefusedException} if
+     * the file is missing on a node that has left the group. Closing the node cancels the future.
      */
     CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout);
 

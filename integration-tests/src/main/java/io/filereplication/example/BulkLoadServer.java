@@ -25,9 +25,9 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * A Ratis server that copies replicated files into its state, and whose log entries name these files.
- * {@link LargeValueStore} is simpler, if the data can stay in the files. When a member applies such an entry, the file
- * may not have arrived yet, and a replay may find a newer version. This class and {@link BulkLoadStateMachine} keep the
+ * A Ratis server that copies replicated files into its state, and whose log entries name these files. The example
+ * "large-values" is simpler, if the data can stay in the files. When a member applies such an entry, the file may not
+ * have arrived yet, and a replay may find a newer version. This class and {@link BulkLoadStateMachine} keep the
  * replicas equal with the following procedure:
  *
  * <ol>

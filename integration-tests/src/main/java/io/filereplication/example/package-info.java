@@ -1,8 +1,7 @@
 /**
  * Example applications. {@code CountingServer} has its own state machine in one Raft group and file replication in
- * another group. {@code FilesInsideServer} holds the manifest inside its own state machine. {@code LargeValueStore}
- * keeps its values in files, and {@code BulkLoadServer} copies files into its state. {@code Mirror} is a puller with
- * its own transport.
+ * another group. {@code FilesInsideServer} holds the manifest inside its own state machine. {@code BulkLoadServer}
+ * copies files into its state. {@code Mirror} is a puller with its own transport.
  *
  * <p>They use only the public API. docs/embedding.md and docs/advanced-embedding.md explain them. docs/snapshots.md
  * explains the stores on RocksDB and SQLite.

@@ -99,6 +99,7 @@ class OperationsTest {
             strings = {
                 "docs/node.md",
                 "docs/embedding.md",
+                "integration-tests/examples/large-values/README.md",
                 "integration-tests/examples/lucene-search/README.md",
                 "integration-tests/examples/parquet-store/README.md",
                 "integration-tests/examples/spring-models/README.md"

@@ -121,6 +121,7 @@ class ReadmeTest {
         for (String file : List.of(
                 "docs/embedding.md",
                 "docs/node.md",
+                PROJECTS + "/large-values/pom.xml",
                 PROJECTS + "/lucene-search/pom.xml",
                 PROJECTS + "/parquet-store/pom.xml",
                 PROJECTS + "/spring-models/pom.xml")) {

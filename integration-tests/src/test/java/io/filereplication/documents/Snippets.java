@@ -40,7 +40,10 @@ final class Snippets {
             import java.nio.charset.StandardCharsets;
             import java.nio.file.*;
             import java.time.Duration;
+            import java.time.Instant;
+            import java.time.format.DateTimeParseException;
             import java.util.*;
+            import java.util.function.Predicate;
             import org.apache.ratis.RaftConfigKeys;
             import org.apache.ratis.client.*;
             import org.apache.ratis.conf.*;
@@ -84,6 +87,8 @@ final class Snippets {
             Throwable cause;
             OutputStream out;
             InputStream in;
+            Map<String, String> settings;
+            Map<FilePath, Sha256> indexed;
             """;
 
     private static final JavaCompiler COMPILER = ToolProvider.getSystemJavaCompiler();

@@ -1,4 +1,4 @@
-package io.filereplication.example;
+package example.values;
 
 import static io.filereplication.cluster.TestCluster.TIMEOUT;
 import static java.nio.charset.StandardCharsets.UTF_8;
@@ -6,7 +6,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
+import static org.assertj.core.api.Assertions.fail;
+import static org.assertj.core.api.Assumptions.assumeThat;
 
+import io.filereplication.Attributes;
+import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FileNotRegisteredException;
 import io.filereplication.FilePath;
@@ -27,15 +31,18 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.TransactionContext;
 import org.apache.ratis.util.SizeInBytes;
@@ -113,6 +120,10 @@ class LargeValueIT {
         }
 
         LargeValueStore store() {
+            return store(client);
+        }
+
+        LargeValueStore store(RaftClient through) {
             InvocationHandler handler = (self, method, arguments) -> {
                 runOnce(before, method.getName());
                 Object result;
@@ -126,7 +137,7 @@ class LargeValueIT {
             };
             Object files = Proxy.newProxyInstance(
                     FileReplication.class.getClassLoader(), new Class<?>[] {FileReplication.class}, handler);
-            return new LargeValueStore((FileReplication) files, state, client);
+            return new LargeValueStore((FileReplication) files, state, through);
         }
 
         void put(String key, String value) throws Exception {
@@ -300,6 +311,89 @@ class LargeValueIT {
         assertThat(n1.registered()).hasSize(2);
         assertEveryMemberReads("a", "early");
         assertEveryMemberReads("b", "slow");
+    }
+
+    @Test
+    void aSweepDeletesInChangesAndSkipsForeignNames() throws Exception {
+        List<FilePath> foreign = Stream.of("values/.keep", "values/0/notes.txt", "values/old/1")
+                .map(FilePath::of)
+                .toList();
+        try (FileChange change = n1.files().change()) {
+            for (FilePath path : foreign) {
+                change.write(path, Attributes.NONE, out -> {});
+            }
+            for (int i = 0; i < 1_100; i++) {
+                change.write(FilePath.of("values/0/" + new UUID(0, i)), Attributes.NONE, out -> {});
+            }
+            change.commit();
+        }
+        n1.before.put("delete", () -> fail("The sweep has deleted a single file"));
+
+        n1.sweep();
+
+        assertThat(n1.registered()).isEqualTo(foreign);
+    }
+
+    @Test
+    void aLeaderThatIsCutOffDoesNotReturnAReplacedValue() throws Exception {
+        n1.put("a", "replaced");
+        cluster.transferLeadership(n1);
+        assertEveryMemberReads("a", "replaced");
+        cluster.cutOff(n1);
+
+        // No read may succeed now, because n1 cannot know whether another leader has replaced the value.
+        try (RaftClient ofN1 = RaftClient.newBuilder()
+                .setRaftGroup(RaftGroup.valueOf(cluster.id(), n1.peer()))
+                .setProperties(new RaftProperties())
+                .setRetryPolicy(RetryPolicies.noRetry())
+                .build()) {
+            assertThatIOException().isThrownBy(() -> n1.store(ofN1).get("a", TIMEOUT));
+        }
+
+        cluster.reconnect();
+        n2.put("a", "current");
+        assertEveryMemberReads("a", "current");
+    }
+
+    @Test
+    void aMemberDoesNotStartWithASnapshotThatWasCut() throws Exception {
+        n1.put("a", "value");
+        purgeLogs();
+        n2.stop();
+        Path snapshot = n2.state.getLatestSnapshot().getFiles().get(0).getPath();
+        Files.write(
+                snapshot,
+                Files.readAllLines(snapshot).stream()
+                        .filter(line -> !line.startsWith("key."))
+                        .toList());
+
+        assertThatThrownBy(() -> n2.start(cluster.group())).hasStackTraceContaining(snapshot + " did not match");
+    }
+
+    @Test
+    @Tag("root")
+    @Tag("long")
+    void aFullDiskLeavesNoPartOfASnapshot() throws Exception {
+        for (int i = 0; i < 20; i++) {
+            n1.put(i + "x".repeat(600), "value");
+        }
+        n2.sweep();
+        Path snapshots = n2.raftDirectory().resolve(cluster.id().getUuid() + "/sm");
+        assumeThat(run("mount", "-t", "tmpfs", "-o", "size=8k", "tmpfs", snapshots.toString()))
+                .as("only root can mount a tmpfs")
+                .isTrue();
+        try {
+            assertThatIOException().isThrownBy(n2.state::takeSnapshot);
+
+            assertThat(snapshots).isDirectoryNotContaining("regex:.*/snapshot[.][0-9_]+([.]tmp)?");
+        } finally {
+            assertThat(run("umount", "--lazy", snapshots.toString())).isTrue();
+        }
+    }
+
+    private static boolean run(String... command) throws Exception {
+        Process process = new ProcessBuilder(command).start();
+        return process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS) && process.exitValue() == 0;
     }
 
     private void purgeLogs() throws IOException {

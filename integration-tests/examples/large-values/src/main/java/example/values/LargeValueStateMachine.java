@@ -1,9 +1,9 @@
-package io.filereplication.example;
+package example.values;
 
+import java.io.ByteArrayOutputStream;
 import java.io.File;
 import java.io.IOException;
 import java.io.InputStream;
-import java.io.OutputStream;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
@@ -15,6 +15,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import org.apache.ratis.io.MD5Hash;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -33,8 +34,8 @@ import org.apache.ratis.util.MD5FileUtil;
 
 /**
  * The state of a {@link LargeValueStore}: the path of each key, and the current epoch. It never opens a value, so apply
- * never waits for a file. The log entries are {@code put EPOCH PATH KEY}, {@code delete KEY} and {@code fence}, and the
- * queries are {@code get KEY} and {@code epoch}.
+ * never waits for a file. The log entries are {@code put EPOCH PATH KEY}, {@code get KEY}, {@code delete KEY} and
+ * {@code fence}. The only query asks for the epoch.
  */
 class LargeValueStateMachine extends BaseStateMachine {
     /** The prefix of a key in a snapshot. */
@@ -58,6 +59,9 @@ class LargeValueStateMachine extends BaseStateMachine {
             notifyAll();
             return Long.toString(epoch);
         }
+        if (entry.startsWith("get ")) {
+            return paths.getOrDefault(entry.substring("get ".length()), "");
+        }
         if (entry.startsWith("delete ")) {
             paths.remove(entry.substring("delete ".length()));
             return "";
@@ -74,10 +78,7 @@ class LargeValueStateMachine extends BaseStateMachine {
 
     @Override
     public synchronized CompletableFuture<Message> query(Message request) {
-        String text = request.getContent().toStringUtf8();
-        String reply =
-                text.equals("epoch") ? Long.toString(epoch) : paths.getOrDefault(text.substring("get ".length()), "");
-        return CompletableFuture.completedFuture(Message.valueOf(reply));
+        return CompletableFuture.completedFuture(Message.valueOf(Long.toString(epoch)));
     }
 
     /**
@@ -120,15 +121,31 @@ class LargeValueStateMachine extends BaseStateMachine {
     public long takeSnapshot() throws IOException {
         TermIndex applied = getLastAppliedTermIndex();
         File file = snapshots.getSnapshotFile(applied.getTerm(), applied.getIndex());
-        try (OutputStream out = new AtomicFileOutputStream(file)) {
-            save().store(out, null);
+        if (!file.exists()) {
+            write(save(), file);
         }
         try (FileChannel directory = FileChannel.open(file.getParentFile().toPath(), StandardOpenOption.READ)) {
             directory.force(true); // Ratis may now purge the log.
         }
-        FileInfo written = new FileInfo(file.toPath(), MD5FileUtil.computeAndSaveMd5ForFile(file));
+        FileInfo written = new FileInfo(file.toPath(), MD5FileUtil.readStoredMd5ForFile(file));
         snapshots.updateLatestSnapshot(new SingleFileSnapshotInfo(written, applied));
         return applied.getIndex();
+    }
+
+    private static void write(Properties state, File file) throws IOException {
+        ByteArrayOutputStream buffer = new ByteArrayOutputStream();
+        state.store(buffer, null);
+        byte[] bytes = buffer.toByteArray();
+        // The checksum comes first, so that a crash leaves no snapshot without one.
+        MD5FileUtil.saveMD5File(file, MD5Hash.newInstance(MD5FileUtil.newMD5().digest(bytes)));
+        // No try-with-resources: close() gives the file its name even after a failed write.
+        AtomicFileOutputStream out = new AtomicFileOutputStream(file);
+        try {
+            out.write(bytes);
+            out.close();
+        } finally {
+            out.abort(); // does nothing after close()
+        }
     }
 
     @Override
@@ -149,8 +166,11 @@ class LargeValueStateMachine extends BaseStateMachine {
     public void reinitialize() throws IOException {
         SingleFileSnapshotInfo newest = snapshots.loadLatestSnapshot();
         if (newest != null) {
+            // A part of a snapshot would load too, and a sweep on this member would delete the values that it lacks.
+            File file = newest.getFile().getPath().toFile();
+            MD5FileUtil.verifySavedMD5(file, MD5FileUtil.computeMd5ForFile(file));
             Properties saved = new Properties();
-            try (InputStream in = Files.newInputStream(newest.getFile().getPath())) {
+            try (InputStream in = Files.newInputStream(file.toPath())) {
                 saved.load(in);
             }
             load(saved);

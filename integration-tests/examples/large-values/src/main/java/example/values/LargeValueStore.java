@@ -1,5 +1,6 @@
-package io.filereplication.example;
+package example.values;
 
+import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FileNotRegisteredException;
@@ -10,13 +11,15 @@ import io.filereplication.StorageException;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.TimeoutException;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientReply;
-import org.jspecify.annotations.Nullable;
 
 /**
  * A key-value store on Ratis that keeps each value in a replicated file. The log and {@link LargeValueStateMachine}
@@ -28,6 +31,9 @@ import org.jspecify.annotations.Nullable;
 final class LargeValueStore {
     /** A sweep knows only the keys of its own group, so no other group may put files into this directory. */
     private static final String DIRECTORY = "values/";
+
+    private static final Pattern OWN_PATH = Pattern.compile(DIRECTORY + "([0-9]{1,18})/[0-9a-f-]{36}");
+    private static final int FILES_PER_CHANGE = 1_000;
 
     private final FileReplication files;
     private final LargeValueStateMachine state;
@@ -44,7 +50,7 @@ final class LargeValueStore {
     void put(String key, Path value) throws IOException, StorageException, InterruptedException {
         FilePath path;
         do {
-            path = FilePath.of(DIRECTORY + query("epoch") + "/" + UUID.randomUUID());
+            path = FilePath.of(DIRECTORY + epoch() + "/" + UUID.randomUUID());
             files.put(path, value);
         } while (!assign(key, path));
     }
@@ -59,14 +65,13 @@ final class LargeValueStore {
     }
 
     /** Opens the value of a key, or returns null if the key has none. */
-    @Nullable
     OpenFile get(String key, Duration timeout) throws IOException, StorageException, InterruptedException {
-        String path = query("get " + key);
+        String path = lookUp(key);
         while (!path.isEmpty()) {
             try {
                 return open(FilePath.of(path), timeout);
             } catch (FileNotRegisteredException e) {
-                String newer = query("get " + key); // A sweep has deleted the file if the key has changed meanwhile.
+                String newer = lookUp(key); // A sweep has deleted the file if the key has changed meanwhile.
                 if (newer.equals(path)) {
                     throw e;
                 }
@@ -74,6 +79,11 @@ final class LargeValueStore {
             }
         }
         return null;
+    }
+
+    /** Goes through the log, because a leader that is cut off answers Ratis's reads from its old state. */
+    private String lookUp(String key) throws IOException {
+        return commit("get " + key);
     }
 
     private OpenFile open(FilePath path, Duration timeout) throws IOException, StorageException, InterruptedException {
@@ -86,7 +96,8 @@ final class LargeValueStore {
 
     /**
      * Deletes the files of replaced and deleted values, and those of writers that have crashed. Each put that is
-     * running must start again, so leave more time between two sweeps than the slowest put takes.
+     * running must start again, so leave more time between two sweeps than the slowest put takes. A sweep trusts this
+     * member's state: a key that it lacks loses its value on all members.
      *
      * @throws TimeoutException if this member still lags after {@code timeout}. Nothing was deleted
      */
@@ -94,23 +105,34 @@ final class LargeValueStore {
         long epoch = Long.parseLong(commit("fence"));
         Set<String> named = state.awaitPaths(epoch, timeout);
         // If this member's list lags, the next sweep finds the remaining files.
-        for (FileEntry file : files.list(DIRECTORY, null, Integer.MAX_VALUE)) {
-            if (epochOf(file.path()) < epoch && !named.contains(file.path().value())) {
-                files.delete(file.path());
+        List<FileEntry> page = files.list(DIRECTORY, null, FILES_PER_CHANGE);
+        while (!page.isEmpty()) {
+            try (FileChange change = files.change()) {
+                for (FileEntry file : page) {
+                    if (epochOf(file.path()) < epoch
+                            && !named.contains(file.path().value())) {
+                        change.delete(file.path());
+                    }
+                }
+                change.commit();
             }
+            page = files.list(DIRECTORY, page.get(page.size() - 1).path(), FILES_PER_CHANGE);
         }
     }
 
+    /** A foreign name, such as {@code values/.keep}, has an epoch that never ends. */
     private static long epochOf(FilePath path) {
-        return Long.parseLong(path.value().split("/", 3)[1]);
+        Matcher own = OWN_PATH.matcher(path.value());
+        return own.matches() ? Long.parseLong(own.group(1)) : Long.MAX_VALUE;
     }
 
     private String commit(String entry) throws IOException {
         return text(client.io().send(Message.valueOf(entry)));
     }
 
-    private String query(String request) throws IOException {
-        return text(client.io().sendReadOnly(Message.valueOf(request)));
+    /** An outdated result is harmless, because the put is then rejected and starts again. */
+    private String epoch() throws IOException {
+        return text(client.io().sendReadOnly(Message.valueOf("epoch")));
     }
 
     private static String text(RaftClientReply reply) throws IOException {
