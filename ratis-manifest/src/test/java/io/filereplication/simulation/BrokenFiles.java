@@ -375,6 +375,16 @@ final class BrokenFiles {
         return withoutSyncOf("/journal-");
     }
 
+    /** The fsync of a directory begins before the end of its switch, and yet the directory is forgotten. */
+    static Variant forgetsDirectoriesEarly() {
+        return new Variant.Compactions() {
+            @Override
+            public boolean forgetsDirectoriesEarly() {
+                return true;
+            }
+        };
+    }
+
     private static Variant withoutSyncOf(String names) {
         Pattern pattern = Pattern.compile(names);
         return new Variant() {

@@ -33,6 +33,7 @@ import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import io.filereplication.store.FileSource;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.Store;
+import io.filereplication.store.StoreControls;
 import io.filereplication.store.StoreHost;
 import io.filereplication.store.StoreHost.Wanted;
 import io.filereplication.time.BandwidthLimits;
@@ -85,6 +86,8 @@ final class Life {
     private static final int MANY_THREADS = 64;
     /** So many fetches for other members are seldom exceeded. */
     private static final int HOLDING = 3;
+    /** See {@link Variant#compactsOften}: the chance each time that the store's lock is released. */
+    private static final int COMPACTION_PERCENT = 30;
 
     private static final FetchConfig SHORT_TIMEOUTS = new FetchConfig(
             Duration.ofSeconds(2),
@@ -216,7 +219,13 @@ final class Life {
         names.whenFree(() -> {
             world.readers().observe(node);
             world.checks().inodes(node);
+            if (world.variant().compactsOften() && world.faults().chance(COMPACTION_PERCENT)) {
+                StoreControls.makeCompactionDue(store());
+            }
         });
+        if (isSmall) {
+            StoreControls.syncEachDirectoryAhead(opened, scheduler);
+        }
         switching = names;
         store = opened;
         files = world.variant().files(new WatchedFiles(node, opened), node);
@@ -580,6 +589,11 @@ final class Life {
 
     boolean knowsMembers() {
         return membersKnown;
+    }
+
+    /** The store, once it is open. */
+    Store store() {
+        return Objects.requireNonNull(store);
     }
 
     /** Held by whoever changes published names; null while the store finishes what the last process began. */

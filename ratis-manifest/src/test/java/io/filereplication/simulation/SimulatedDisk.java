@@ -5,6 +5,8 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.MemoryDisk;
+import io.filereplication.disk.Names;
+import io.filereplication.store.StoreControls;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.HashMap;
@@ -320,6 +322,13 @@ final class SimulatedDisk implements Disk {
 
     @Override
     public boolean delete(String name) throws StorageException {
+        Life life = node.life();
+        if (node.world().variant().forgetsDirectoriesEarly()
+                && !name.startsWith(OWN)
+                && life != null
+                && life.switching() != null) {
+            StoreControls.forgetTooEarly(life.store(), Names.directoryOf(name));
+        }
         return call("delete", name, true, () -> {
             byte[] before = name.startsWith(KEPT) ? disk.bytes(name) : null;
             boolean isGone = disk.delete(name);

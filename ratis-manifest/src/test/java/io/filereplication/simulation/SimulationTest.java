@@ -22,6 +22,7 @@ final class SimulationTest {
     private static final long SEEDS_WITH_MOVES = 6;
 
     private static final long SEEDS_WITH_UPLOADS = 6;
+    private static final long SEEDS_WITH_COMPACTIONS = 20;
 
     private static final long FIRST_WITH_MOVES = Long.getLong("simulation.first", 50);
     private static final long LEAST_FAULTS = 100 * SEEDS;
@@ -55,6 +56,14 @@ final class SimulationTest {
     @Tag("long")
     void uploadsInPartsLoseNoFileAndLeaveNoConcatenation() {
         SeedRange.Result result = new SeedRange(FIRST, SEEDS_WITH_UPLOADS, () -> Variant.UPLOADS).run(KERNELS);
+
+        assertThat(result.reports()).as(result.summary()).isEmpty();
+    }
+
+    @Test
+    @Tag("long")
+    void compactionsOfTheJournalBringNoDeletedFileBack() {
+        SeedRange.Result result = new SeedRange(FIRST, SEEDS_WITH_COMPACTIONS, () -> Variant.COMPACTIONS).run(KERNELS);
 
         assertThat(result.reports()).as(result.summary()).isEmpty();
     }

@@ -53,6 +53,9 @@ interface Variant {
         }
     };
 
+    /** The real code, with frequent compactions of the journal, and more deletes and crashes. */
+    Variant COMPACTIONS = new Compactions();
+
     /** The real code under {@link Callers}, with other settings in each seed. */
     Variant CALLERS = new Variant() {
         @Override
@@ -68,6 +71,22 @@ interface Variant {
             return true;
         }
     };
+
+    /** See {@link #COMPACTIONS}. */
+    class Compactions implements Variant {
+        @Override
+        public int action(int drawn) {
+            if (drawn < Disturbance.JUMP_CLOCK) {
+                return drawn;
+            }
+            return drawn % 2 == 0 ? Disturbance.DELETE : Disturbance.CRASH;
+        }
+
+        @Override
+        public boolean compactsOften() {
+            return true;
+        }
+    }
 
     default Variant forSeed(SplittableRandom random) {
         return this;
@@ -157,6 +176,16 @@ interface Variant {
 
     /** True if the disk fails to rename a file to this name, besides its errors by chance. */
     default boolean failsRename(String name) {
+        return false;
+    }
+
+    /** True if the journal is compacted after a few records. */
+    default boolean compactsOften() {
+        return false;
+    }
+
+    /** True if a directory is fsynced and forgotten just before a switch deletes a name in it. */
+    default boolean forgetsDirectoriesEarly() {
         return false;
     }
 

@@ -87,6 +87,37 @@ public final class StoreSyncs {
         }
     }
 
+    public static void newSiblingsShareOneFsyncAndAreDurableBeforeTheOldJournalGoes(Trace trace) throws Exception {
+        StoreFixture fixture = new StoreFixture();
+        try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {
+            List<FileEntry> files = List.of(StoreFixture.entry("d/a", BYTES, 1), StoreFixture.entry("e/a", BYTES, 2));
+            for (FileEntry file : files) {
+                fixture.manifest.register(file);
+                store.keep(List.of(StoreFixture.receive(store, file, BYTES)));
+            }
+            trace.of(() -> store.publish(files)).is("""
+                    write .filereplication/journal-1
+                    fdatasync .filereplication/journal-1
+                    mkdir d
+                    mkdir e
+                    fsync .
+                    rename .filereplication/kept/* d/a
+                    rename .filereplication/kept/* e/a
+                    """);
+
+            StoreControls.syncEachDirectoryAhead(store, fixture.scheduler);
+            StoreControls.makeCompactionDue(store);
+            trace.of(() -> store.recordScrub("")).containing("fsync|delete").is("""
+                    fsync .
+                    fsync d
+                    fsync e
+                    fsync .filereplication/journal-2
+                    fsync .filereplication
+                    delete .filereplication/journal-1
+                    """);
+        }
+    }
+
     public static void aPublishedLinkIsDurableBeforeTheKeptOneIsDeleted(Trace trace) throws Exception {
         StoreFixture fixture = new StoreFixture();
         try (Store store = fixture.start(LocalDisk.open(trace.directory()))) {

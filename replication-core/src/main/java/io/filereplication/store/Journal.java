@@ -31,7 +31,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
@@ -64,7 +63,8 @@ import org.slf4j.LoggerFactory;
  * that fits into memory.
  *
  * <p><b>Crash safety:</b> a record is durable before the names change. After a crash, the next process completes the
- * switch with {@link Switch#finish}.
+ * switch with {@link Switch#finish}. A compaction drops the record only after its {@link ChangedDirectories} are
+ * durable.
  *
  * <p><b>Format:</b> the header has magic (8 bytes), version (4), group (16) and their CRC32C (4). Each record is
  * preceded by its length (4) and CRC32C (4). Zeros after the last record preallocate space, so that files can be
@@ -108,6 +108,9 @@ final class Journal implements AutoCloseable {
     /** See {@link LocalFiles#watchPublished}. */
     final List<Consumer<FilePath>> watchers = new CopyOnWriteArrayList<>();
 
+    /** The directories above the paths that the records after the checkpoint change. */
+    final ChangedDirectories directories;
+
     private final Disk disk;
     private final GroupId group;
     private final NodeLog log;
@@ -143,10 +146,6 @@ final class Journal implements AutoCloseable {
      * at startup.
      */
     private Map<FilePath, List<PublishedFile>> former = new HashMap<>();
-    /** The parent directories of all paths that have changed since the checkpoint. They may still need an fsync. */
-    private final Set<String> changedDirectories = new TreeSet<>();
-    /** Those of them that the last {@link #syncDirectories} could not read. */
-    private final List<String> skippedDirectories = new ArrayList<>();
     /** Directories in which this process has created a subdirectory and that were not synced since. */
     private final Set<String> unsyncedDirectories = new HashSet<>();
 
@@ -182,6 +181,7 @@ final class Journal implements AutoCloseable {
         this.disk = disk;
         this.group = group;
         this.log = log;
+        this.directories = new ChangedDirectories(disk, log, switches::get);
     }
 
     /**
@@ -288,7 +288,6 @@ final class Journal implements AutoCloseable {
         removed.clear();
         notes.clear();
         former.clear();
-        changedDirectories.clear();
         appliedIndex = -1;
         try (Disk.Reader in = disk.read(nameOf(found))) {
             if (in == null || !hasHeader(in)) {
@@ -447,55 +446,14 @@ final class Journal implements AutoCloseable {
         return files;
     }
 
-    /**
-     * Fsyncs the parent directories of all paths that have changed since the checkpoint. Skips the directories that
-     * cannot be read, so that they do not stop the other paths.
-     */
-    void syncDirectories() throws StorageException {
-        skippedDirectories.clear();
-        for (String directory : changedDirectories) {
-            try {
-                Disk.Seen seen = disk.stat(directory);
-                if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {
-                    disk.sync(directory);
-                }
-            } catch (StorageException e) {
-                if (canList(directory)) {
-                    throw e;
-                }
-                log.failure(LOG, "cannot fsync the directory {}; will retry", directory, e);
-                skippedDirectories.add(directory);
-            }
-        }
-    }
-
-    private boolean canList(String directory) {
-        try {
-            var unused = disk.list(directory);
-            return true;
-        } catch (StorageException e) {
-            return false;
-        }
-    }
-
     /** Directories that must be synced before a file below them is published. */
     Set<String> unsyncedDirectories() {
         return unsyncedDirectories;
     }
 
     private void changed(JournalRecord record) {
-        record.given().forEach(file -> changed(file.path()));
-        record.taken().forEach(this::changed);
-    }
-
-    private void changed(FilePath path) {
-        changedDirectory(Names.directoryOf(path.value()));
-    }
-
-    private void changedDirectory(String directory) {
-        if (changedDirectories.add(directory) && !directory.isEmpty()) {
-            changedDirectory(Names.directoryOf(directory));
-        }
+        record.given().forEach(file -> directories.add(file.path()));
+        record.taken().forEach(directories::add);
     }
 
     /**
@@ -785,7 +743,7 @@ final class Journal implements AutoCloseable {
             note(Map.of(), atMillis, applied);
             renew();
         } catch (StorageException e) {
-            renewAt = 0;
+            renewSoon();
             throw new StorageException(
                     e.kind(),
                     "The files are deleted, but the journal still names them: empty the trash again. " + e.getMessage(),
@@ -793,12 +751,20 @@ final class Journal implements AutoCloseable {
         }
     }
 
+    /** Makes a compaction due, until one has been tried. */
+    void renewSoon() {
+        renewAt = 0;
+    }
+
     private void renewIfDue() throws StorageException {
         if (needsRewrite) {
             renew();
         } else if (end > renewAt || takenPaths > Math.max(RENEW_PATHS, published.size())) {
+            renewSoon(); // stays due while it is prepared, even if more paths are published
             try {
-                renew();
+                if (directories.prepareCompaction()) {
+                    renew();
+                }
             } catch (StorageException e) {
                 renewAt = end + RENEW_BYTES;
                 takenPaths = 0;
@@ -892,7 +858,10 @@ final class Journal implements AutoCloseable {
         return switches.get();
     }
 
-    /** Applies a durable record to the state in memory, after the names were changed. */
+    /**
+     * Applies a durable record to the state in memory. Call this after the names were changed, because
+     * {@link ChangedDirectories} takes it for the end of the switch.
+     */
     void apply(JournalRecord record) {
         switches.incrementAndGet();
         if (!unsettled.isEmpty()) {
@@ -917,7 +886,7 @@ final class Journal implements AutoCloseable {
      */
     void renew() throws StorageException {
         deleteAbandoned();
-        syncDirectories();
+        directories.syncAll();
         long nextNumber = number;
         String name;
         do {
@@ -945,8 +914,7 @@ final class Journal implements AutoCloseable {
         renewAt = renewAt(checkpointEnd);
         takenPaths = 0;
         needsRewrite = false;
-        changedDirectories.clear();
-        skippedDirectories.forEach(this::changedDirectory);
+        directories.forgetSynced();
         deleteOthers();
     }
 

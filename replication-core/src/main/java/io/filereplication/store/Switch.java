@@ -32,7 +32,7 @@ import org.slf4j.LoggerFactory;
  * <pre>
  *   1  link each file that loses its path into kept/, and fsync kept/
  *   2  write one journal record, and fsync it
- *   3  remove what stands in the way, make directories and fsync the directories above them
+ *   3  remove what stands in the way, make all directories, and fsync each directory above them once
  *   4  unlink the removed files, and give the new files their paths: by a link if the kept name is claimed,
  *      otherwise by a rename
  * </pre>
@@ -616,6 +616,10 @@ final class Switch {
                         file.stays && ContentIndex.covers(file.seen.stamp().sizeBytes()))
                 .map(file -> file.seen.stamp())
                 .collect(Collectors.toSet());
+        // A disk that folds names needs the check for twins before each new directory.
+        if (disk.folding() == null) {
+            given.forEach(this::makeDirectoriesEarly);
+        }
         for (Given file : given) {
             Old before = old.get(file.file.path().value());
             try {
@@ -628,7 +632,7 @@ final class Switch {
                 if (twin != null) {
                     throw blockedByTwin(twin, file.file.path());
                 }
-                makeDirectories(file.file.path().value());
+                makeDirectories(file.file.path().value(), true);
                 if (file.isAlreadyAtPath) {
                     kept.published(Names.of(file.file.entry()));
                 } else {
@@ -704,7 +708,16 @@ final class Switch {
         log.failure(LOG, "cannot remove {}; will retry", file.name, failure);
     }
 
-    private void makeDirectories(String name) throws StorageException {
+    /** Makes the directories before any of them is fsynced, so that siblings share one fsync of their parent. */
+    private void makeDirectoriesEarly(Given file) {
+        try {
+            makeDirectories(file.file.path().value(), false);
+        } catch (StorageException e) {
+            LOG.debug("The directory of {} is tried again before the file is published", file.file.path(), e);
+        }
+    }
+
+    private void makeDirectories(String name, boolean syncs) throws StorageException {
         for (int slash = name.indexOf('/'); slash >= 0; slash = name.indexOf('/', slash + 1)) {
             String directory = name.substring(0, slash);
             String above = Names.directoryOf(directory);
@@ -714,7 +727,7 @@ final class Switch {
                 directories.put(directory, true);
             }
             // If the sync failed in an earlier switch, the directory exists but is not durable.
-            if (journal.unsyncedDirectories().contains(above)) {
+            if (syncs && journal.unsyncedDirectories().contains(above)) {
                 disk.sync(above);
                 journal.unsyncedDirectories().remove(above);
             }

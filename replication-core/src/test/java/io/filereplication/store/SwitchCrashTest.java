@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
+import io.filereplication.disk.CountingDisk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.MemoryDisk.Loss;
 import io.filereplication.disk.Names;
@@ -23,7 +24,9 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -32,6 +35,8 @@ import org.junit.jupiter.params.provider.MethodSource;
  * The process is killed, or the power fails, after each step of a switch, of the recovery at the next start, and of a
  * journal compaction. A second crash follows at each later step. After each crash, every path has the file that the
  * journal lists, no deleted file is back, and no promised or foreign file is lost.
+ *
+ * <p>Each process runs in three ways, one for each {@link Compaction}.
  */
 final class SwitchCrashTest {
     /** Number of consecutive crashes. */
@@ -72,6 +77,11 @@ final class SwitchCrashTest {
                 new Scenario("directory becomes file", of("g/x", "old x"), List.of(of("g/x", "", "g", "put g"))),
                 new Scenario("file becomes directory", of("e", "old e"), List.of(of("e", "", "e/x", "new x"))),
                 new Scenario("new directory", of(), List.of(of("n/x", "put x"), of("n/y", "new y"))),
+                new Scenario("new siblings", of(), List.of(of("n/1/x", "put x", "n/2/y", "new y"))),
+                new Scenario(
+                        "two removals in one directory",
+                        of("d/x", "old x", "d/y", "old y", "d/z", "old z"),
+                        List.of(of("d/x", ""), of("d/y", ""))),
                 new Scenario(
                         "remove, new file", of("b", "old b"), List.of(of("b", "", "c", "put c"), of("b", "new b"))),
                 new Scenario(
@@ -150,8 +160,60 @@ final class SwitchCrashTest {
         assertThat(exploration.crashes).hasSizeGreaterThan(20);
     }
 
+    /** How a process compacts its journal. */
+    private enum Compaction {
+        NEVER,
+        /** After its first switch. */
+        UNDER_THE_LOCK,
+        /**
+         * After its last switch. The threshold is zero, and the directories are fsynced ahead before each change of a
+         * path, in the middle of its switch.
+         */
+        AFTER_FSYNCS_AHEAD
+    }
+
     /** A disk after a crash, and the contents that must not be lost. */
     private record Crash(MemoryDisk disk, Set<String> promised, int depth) {}
+
+    /** Runs a background task before each change of a path. */
+    private static final class DiskWithBackground extends CountingDisk {
+        private final MemoryDisk disk;
+        Runnable task = () -> {};
+
+        DiskWithBackground(MemoryDisk disk) {
+            super(disk);
+            this.disk = disk;
+        }
+
+        @Override
+        public @Nullable UnaryOperator<String> folding() {
+            return disk.folding();
+        }
+
+        @Override
+        public void link(String name, String other) throws StorageException {
+            beforeChangeOf(other);
+            super.link(name, other);
+        }
+
+        @Override
+        public void rename(String name, String other) throws StorageException {
+            beforeChangeOf(other);
+            super.rename(name, other);
+        }
+
+        @Override
+        public boolean delete(String name) throws StorageException {
+            beforeChangeOf(name);
+            return super.delete(name);
+        }
+
+        private void beforeChangeOf(String name) {
+            if (!name.startsWith(Names.OWN)) {
+                task.run();
+            }
+        }
+    }
 
     private static final class Exploration implements MemoryDisk.Watcher {
         private final Scenario scenario;
@@ -178,9 +240,9 @@ final class SwitchCrashTest {
                 if (depth == CRASHES && unexplored.size() % ONE_IN != 0) {
                     continue;
                 }
-                for (boolean compactsJournal : new boolean[] {false, true}) {
+                for (Compaction compaction : Compaction.values()) {
                     promised = new TreeSet<>(crash.promised());
-                    runProcess(crash.disk().now(), compactsJournal);
+                    runProcess(crash.disk().now(), compaction);
                 }
             }
         }
@@ -231,17 +293,15 @@ final class SwitchCrashTest {
             disk.powerLosses(loss).forEach(this::addCrashState);
         }
 
-        /**
-         * Simulates one process, which opens the store and runs the remaining switches. If {@code compactsJournal} is
-         * true, it compacts the journal after the first of them.
-         */
-        private void runProcess(MemoryDisk disk, boolean compactsJournal) throws StorageException {
+        /** Simulates one process, which opens the store and runs the remaining switches. */
+        private void runProcess(MemoryDisk disk, Compaction compaction) throws StorageException {
             boolean crashesAgain = depth < maxCrashes;
             if (crashesAgain) {
                 disk.watch(this);
             }
             StoreFixture fixture = new StoreFixture();
-            Store store = fixture.open(disk);
+            DiskWithBackground background = new DiskWithBackground(disk);
+            Store store = fixture.open(background);
             int done = (int) Math.max(0, store.parts.journal().appliedIndex() - 1);
             check(disk, store, done, "the start");
             // After the start, the node could promise any of these files to a peer, so later crashes must not lose
@@ -249,8 +309,15 @@ final class SwitchCrashTest {
             promised.addAll(contents(disk, false));
             registerUpTo(done, fixture);
             store.opened();
+            int compactsAfter = compaction == Compaction.UNDER_THE_LOCK ? done + 1 : -1;
+            if (compaction == Compaction.AFTER_FSYNCS_AHEAD) {
+                ChangedDirectories directories = store.parts.journal().directories;
+                directories.start(fixture.scheduler, 0);
+                background.task = directories::syncAhead;
+                compactsAfter = scenario.switches().size();
+            }
             for (int next = done; next <= scenario.switches().size() && faults.isEmpty(); next++) {
-                if (compactsJournal && next == done + 1) {
+                if (next == compactsAfter) {
                     store.collect();
                     promised.retainAll(contents(disk, true));
                     store.parts.journal().renew();
