@@ -73,7 +73,8 @@ class ReadmeTest {
     @Test
     void theFiguresOfTheReadmeAreThoseOfPerformance() throws Exception {
         String performance = Documents.read("docs/performance.md");
-        List<String> ratios = Pattern.compile("\\| (\\d+\\.\\d+)× ")
+        // A cell may have a range, whose two ends are separate rows there.
+        List<String> ratios = Pattern.compile("(\\d+\\.\\d+)×")
                 .matcher(Documents.read("README.md"))
                 .results()
                 .map(ratio -> ratio.group(1))
@@ -83,6 +84,15 @@ class ReadmeTest {
                 .hasSize(5)
                 .allMatch(ratio -> performance.contains("| " + ratio + " (")
                         || performance.contains(" " + ratio + " times as fast"));
+    }
+
+    @Test
+    void theLatencyOfAPutIsThatOfPerformance() throws Exception {
+        Matcher latency = Pattern.compile("A put of 4 KiB \\[(takes \\d+ ms)]").matcher(Documents.read("README.md"));
+
+        assertThat(latency.find()).isTrue();
+        assertThat(Documents.read("docs/performance.md"))
+                .contains("put of 4 KiB in an idle group of three " + latency.group(1));
     }
 
     @Test
@@ -119,6 +129,7 @@ class ReadmeTest {
         String version = Documents.read("pom.xml").split("</?version>", 3)[1];
 
         for (String file : List.of(
+                "README.md",
                 "docs/embedding.md",
                 "docs/node.md",
                 PROJECTS + "/large-values/pom.xml",
