@@ -38,8 +38,10 @@ public final class TlsFiles {
     private static final String CERTIFICATE = "The TLS certificate (node.tls.certificate) ";
     private static final String TRUST = "The file of trusted certificates (node.tls.trust) ";
 
-    /** The extended key usages {@code clientAuth} and {@code anyExtendedKeyUsage}. */
-    private static final Set<String> CLIENT_USES = Set.of("1.3.6.1.5.5.7.3.2", "2.5.29.37.0");
+    // The extended key usages serverAuth, clientAuth and anyExtendedKeyUsage.
+    private static final String SERVER_USE = "1.3.6.1.5.5.7.3.1";
+    private static final String CLIENT_USE = "1.3.6.1.5.5.7.3.2";
+    private static final String ANY_USE = "2.5.29.37.0";
 
     private static final Map<String, String> SIGNATURES = Map.of("RSA", "SHA256withRSA", "EC", "SHA256withECDSA");
 
@@ -164,7 +166,7 @@ public final class TlsFiles {
         }
     }
 
-    /** Only warns, because members accept a certificate that they trust by itself, whatever its dates. */
+    /** Only warns, because members accept a certificate that they trust by itself, whatever its dates and uses. */
     private static void warnIfNotValid(File file, X509Certificate certificate, Consumer<String> warnings) {
         if (!PemFiles.isValid(certificate, Instant.now())) {
             warnings.accept(CERTIFICATE + file + " is valid only from "
@@ -172,16 +174,20 @@ public final class TlsFiles {
                     + certificate.getNotAfter().toInstant()
                     + ", so other members refuse it: renew it, and start the node again");
         }
-        if (!allowsClientUse(certificate)) {
-            warnings.accept(CERTIFICATE + file + " is not valid for client authentication, so other members refuse it:"
-                    + " request one with the usages serverAuth and clientAuth, or use node.tls = secret instead");
+        String consequence = " authentication, so other members refuse it: request one with the usages serverAuth and"
+                + " clientAuth, or use node.tls = secret instead";
+        if (!allows(certificate, CLIENT_USE)) {
+            warnings.accept(CERTIFICATE + file + " is not valid for client" + consequence);
+        }
+        if (!allows(certificate, SERVER_USE)) {
+            warnings.accept(CERTIFICATE + file + " is not valid for server" + consequence);
         }
     }
 
-    private static boolean allowsClientUse(X509Certificate certificate) {
+    private static boolean allows(X509Certificate certificate, String use) {
         try {
             List<String> uses = certificate.getExtendedKeyUsage();
-            return uses == null || uses.stream().anyMatch(CLIENT_USES::contains);
+            return uses == null || uses.contains(use) || uses.contains(ANY_USE);
         } catch (CertificateParsingException e) {
             return false;
         }
@@ -196,7 +202,8 @@ public final class TlsFiles {
             return "has a password, and a node cannot ask for it" + convert;
         }
         if (text.contains("BEGIN PRIVATE KEY")) {
-            return "is damaged, or has an algorithm that Ratis cannot read: request a certificate for an RSA or EC key";
+            return "is damaged, or has an algorithm that Ratis cannot read: request a certificate for an RSA key, or"
+                    + " for an EC key with the curve P-256 or P-384";
         }
         if (text.contains("PRIVATE KEY-----")) {
             return "is not in the form PKCS #8, which begins with '-----BEGIN PRIVATE KEY-----'" + convert;

@@ -28,8 +28,8 @@ import java.util.regex.Pattern;
  */
 public final class PemFiles {
     private static final Pattern KEY = Pattern.compile("-BEGIN (?:RSA |EC )?PRIVATE KEY-+([^-]+)-+END");
-    /** Skips a certificate that is commented out with {@code #}. */
-    private static final Pattern CERTIFICATE = Pattern.compile("-BEGIN [^-]*CERTIFICATE-+([^-#]+)-+END");
+    /** Skips a certificate that is commented out with {@code #} or {@code ;}. */
+    private static final Pattern CERTIFICATE = Pattern.compile("-BEGIN [^-]*CERTIFICATE-+([^-#;]+)-+END");
 
     private static final int OCTET_STRING = 0x04;
     private static final int SEQUENCE = 0x30;

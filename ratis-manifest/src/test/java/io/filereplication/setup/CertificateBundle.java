@@ -7,7 +7,7 @@ import java.nio.file.Path;
 /**
  * Joins certificates into one file. {@code root} has signed {@code intermediate}, which has signed {@code own} for
  * 127.0.0.1. {@code other-root} is unrelated. {@code expired-intermediate} has the name and the key of
- * {@code intermediate}, and {@code other-intermediate} has only its name. {@code server-only} and
+ * {@code intermediate}, and {@code other-intermediate} has only its name. {@code server-only}, {@code client-only} and
  * {@code server-and-client} are self-signed with {@link #KEY}, and name their uses.
  */
 public final class CertificateBundle {

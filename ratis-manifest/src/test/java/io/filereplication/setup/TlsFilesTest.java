@@ -156,31 +156,33 @@ class TlsFilesTest {
 
         assertThatIllegalArgumentException()
                 .isThrownBy(() -> check(both, both, CERTIFICATE))
-                .withMessageContaining("request a certificate for an RSA or EC key");
+                .withMessageContaining("request a certificate for an RSA key");
     }
 
-    @Test
-    void anAuthorityThatIsCommentedOutIsNotTrusted() throws Exception {
+    @ParameterizedTest
+    @CsvSource({"'# '", "'; '"})
+    void anAuthorityThatIsCommentedOutIsNotTrusted(String comment) throws Exception {
         String former = Files.readString(CertificateBundle.write(directory, "other-root"))
-                .replaceAll("(?m)^", "# ");
+                .replaceAll("(?m)^", comment);
         Path trust = Files.writeString(directory.resolve("trust"), former + Files.readString(CertificateBundle.ROOT));
 
         assertThat(TlsFiles.trusted(trust.toFile()).get()).containsExactlyElementsOf(certificates("root"));
     }
 
-    @Test
-    void aCertificateWithoutClientUseIsReported() throws Exception {
+    @ParameterizedTest
+    @CsvSource({"server-only, client", "client-only, server"})
+    void aCertificateWithoutClientOrServerUseIsReported(String name, String missing) throws Exception {
         Path both = CertificateBundle.write(directory, "server-and-client");
-        Path serverOnly = CertificateBundle.write(directory, "server-only");
+        Path oneUse = CertificateBundle.write(directory, name);
 
-        for (Path certificate : List.of(both, serverOnly)) {
+        for (Path certificate : List.of(both, oneUse)) {
             check(CertificateBundle.KEY.toString(), certificate.toString(), CERTIFICATE);
             assertThat(chainOfNode(CertificateBundle.KEY, certificate)).hasSize(1);
         }
 
         assertThat(warnings)
                 .hasSize(2)
-                .allMatch(line -> line.contains(serverOnly + " is not valid for client authentication"));
+                .allMatch(line -> line.contains(oneUse + " is not valid for " + missing + " authentication"));
     }
 
     @Test
