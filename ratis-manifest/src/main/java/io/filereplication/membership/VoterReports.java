@@ -100,6 +100,11 @@ public final class VoterReports {
         return objections;
     }
 
+    /** Returns the voters that have sent no status of their own, with the reasons. */
+    Map<NodeId, String> silent() {
+        return objections(replies, voter -> Optional.empty());
+    }
+
     /** Returns false if a voter has every file, so that none is lost, or if a leaving voter's denials are in doubt. */
     boolean excusesLost() {
         return complete == null && unconfirmedLeaving().isEmpty();

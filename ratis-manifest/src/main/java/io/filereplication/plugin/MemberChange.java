@@ -347,7 +347,7 @@ public final class MemberChange {
                     reason + ". The storage root of " + unconfirmed + " is not confirmed, or was not when it denied"
                             + " files, so they may be on a volume that was not mounted. Start " + unconfirmed
                             + " with that volume, or accept its root there (" + Hints.ACCEPT_MANIFEST
-                            + ") if the disk is really new",
+                            + ") if the disk is really new. Then start a scan on the other voters " + Hints.CATCH_UP,
                     reports.needsRepair(behind) ? repair : ". If that node is lost, " + force(leaving));
         }
         Optional<String> file = reports.failedFile(behind);
