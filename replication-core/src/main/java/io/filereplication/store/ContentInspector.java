@@ -63,29 +63,45 @@ final class ContentInspector {
         FilePath path = entry.path();
         PublishedFile known = journal.get(path);
         if (known == null && !disk.mayBeFile(path.value())) {
-            return Presence.ABSENT;
+            return Presence.ABSENT; // the usual case for a new file, which needs no stat
         }
         Seen seen = stat(path, known);
-        if (known != null && !known.isDoubted() && known.isStill(seen)) {
-            boolean isHere = known.has(entry);
-            if (isHere) {
-                known.share(entry);
-            }
-            return isHere ? Presence.HERE : Presence.ABSENT;
+        if (known == null) {
+            // Another program may have written the file, so only a hash can tell.
+            return needsHash(entry, seen) ? Presence.UNKNOWN : Presence.ABSENT;
         }
-        boolean mayMatch = seen != null
-                && seen.isFile()
-                && seen.stamp().sizeBytes() == entry.sizeBytes()
-                && !foreign.isOther(path, entry.sha256(), seen.stamp())
-                && !isKeptToo(entry, seen.stamp());
-        if (known != null && known.entry().hasContentOf(entry)) {
+        if (known.isDoubted() || !known.isStill(seen)) {
+            return lookUpChanged(entry, known, seen);
+        }
+        if (!known.has(entry)) {
+            return Presence.ABSENT; // the path has another version
+        }
+        known.share(entry);
+        return Presence.HERE;
+    }
+
+    /** Looks up a path whose recorded file has changed, is gone or may be corrupt, and notes what it has found. */
+    private Presence lookUpChanged(FileEntry entry, PublishedFile known, @Nullable Seen seen) {
+        boolean mayMatch = needsHash(entry, seen);
+        if (known.entry().hasContentOf(entry)) {
             foreign.setGone(known, !mayMatch);
         }
         // An excluded copy counts until its hash decides. Otherwise its holder could leave the group with it meanwhile.
-        if (known != null && !known.isDoubted() && (!mayMatch || wanted.wants(entry))) {
+        if (!known.isDoubted() && (!mayMatch || wanted.wants(entry))) {
             journal.doubt(known);
         }
         return mayMatch ? Presence.UNKNOWN : Presence.ABSENT;
+    }
+
+    /** Returns true if the file that was {@code seen} at the entry's path may be the entry's, and is worth a hash. */
+    private boolean needsHash(FileEntry entry, @Nullable Seen seen) {
+        if (seen == null || !seen.isFile() || seen.stamp().sizeBytes() != entry.sizeBytes()) {
+            return false; // no file of this size
+        }
+        if (foreign.isOther(entry.path(), entry.sha256(), seen.stamp())) {
+            return false; // an earlier hash has found another content
+        }
+        return !isKeptToo(entry, seen.stamp());
     }
 
     /**
