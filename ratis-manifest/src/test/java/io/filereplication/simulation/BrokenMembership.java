@@ -13,6 +13,7 @@ import io.filereplication.pull.PullNumber;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerStats;
 import io.filereplication.simulation.MemberChanges.Hindrance;
+import io.filereplication.status.DiskProbe;
 import io.filereplication.store.LocalFiles;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -21,7 +22,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 
-/** The ways in which a change of members lost files in release 1.1.0: one deliberate bug each. */
+/** The ways in which a change of members lost files up to release 1.2.0: one deliberate bug each. */
 final class BrokenMembership {
     private BrokenMembership() {}
 
@@ -136,6 +137,30 @@ final class BrokenMembership {
             }
             return outcome;
         }
+    }
+
+    /** A voter that has fetched all files below its mount point no longer says that its volume is missing. */
+    static Variant hidesItsUnconfirmedRoot() {
+        return new Unguarded(Hindrance.UNMOUNTED) {
+            @Override
+            public void statistics(Map<String, Long> statistics, Life life) {
+                if (Objects.equals(statistics.get(PullNumber.MISSING.documentedName()), 0L)) {
+                    statistics.remove(DiskProbe.unconfirmedRootOf(life.id()));
+                }
+            }
+        };
+    }
+
+    /** A node calls a file lost, and forgets that a member has denied it while its volume was not mounted. */
+    static Variant forgetsUnconfirmedDenials() {
+        return new Unguarded(Hindrance.UNMOUNTED) {
+            @Override
+            public void statistics(Map<String, Long> statistics, Life life) {
+                life.withDisks().stream()
+                        .filter(member -> !member.equals(life.id()))
+                        .forEach(member -> statistics.remove(DiskProbe.unconfirmedRootOf(member)));
+            }
+        };
     }
 
     /** A replacement checks only once that the replaced member is silent. */

@@ -165,6 +165,7 @@ final class MemberChanges {
             }
         }
         endFaults();
+        mountVolumes();
         isOver = true;
         background.forEach(kernel::join);
         requireOneCopy();
@@ -280,7 +281,21 @@ final class MemberChanges {
     private void unmount(SimulatedNode node) {
         unmounted.add(node);
         restart(node, false);
-        disturbance.later(90 * SECOND, () -> restart(node, true));
+        if (faults.below(3) == 0) {
+            disturbance.later(90 * SECOND, () -> restart(node, true));
+        }
+    }
+
+    private List<SimulatedNode> withoutVolumes() {
+        return world.nodes().stream().filter(node -> !node.hasVolume()).toList();
+    }
+
+    /** Returns the volumes that are still missing after the faults have ended. */
+    private void mountVolumes() {
+        if (!withoutVolumes().isEmpty()) {
+            withoutVolumes().forEach(node -> restart(node, true));
+            endFaults();
+        }
     }
 
     private static void restart(SimulatedNode node, boolean withVolume) {
@@ -428,7 +443,13 @@ final class MemberChanges {
             }
             if (!isDone() && !isReturning) {
                 endFaults();
-                attempt(TIMEOUT);
+                if (!withoutVolumes().isEmpty()) {
+                    attempt(TIMEOUT_WITH_FAULTS); // few changes get far enough during the faults to meet this state
+                    mountVolumes();
+                }
+                if (!isDone()) {
+                    attempt(TIMEOUT);
+                }
                 faults.begin();
                 if (world.counts().fails(Check.CHANGE_OF_MEMBERS_COMPLETES, !isDone())) {
                     world.checks()
