@@ -86,13 +86,21 @@ final class KeptRestore {
 
     int run(Commit commit) throws CommandFailure, IOException {
         try (ChangeSplitter splitter = ChangeSplitter.inSafeOrder();
-                RemovalTimeline removals = new RemovalTimeline()) {
-            DoneProto listed = choose(splitter, removals);
+                RemovalTimeline removals = new RemovalTimeline();
+                NewerFiles newer = new NewerFiles(command)) {
+            DoneProto listed = choose(splitter, removals, newer);
             if (listed == null) {
                 return runOnOlderNode(removals, commit);
             }
             checkNamedFiles();
             reportChoices();
+            if (command.asOf != null && command.replace) {
+                newer.report(
+                        paths.outermost().stream()
+                                .filter(RestoredPaths::isDirectory)
+                                .toList(),
+                        command.asOf);
+            }
             checkRemovals(removals, listed, commit);
             RemovalTimeline.Span all = removals.span(listed, path -> true);
             if (all != null) {
@@ -131,10 +139,10 @@ final class KeptRestore {
     }
 
     /** Returns the node's last reply, or null if the node is too old to list versions. */
-    private @Nullable DoneProto choose(ChangeSplitter splitter, RemovalTimeline removals)
+    private @Nullable DoneProto choose(ChangeSplitter splitter, RemovalTimeline removals, NewerFiles newer)
             throws CommandFailure, IOException {
         VersionsProto.Builder request = VersionsProto.newBuilder().addAllRestored(paths.outermost());
-        KeptVersions versions = new KeptVersions(ofPath -> choose(ofPath, splitter, removals));
+        KeptVersions versions = new KeptVersions(ofPath -> choose(ofPath, splitter, removals, newer));
         var done = command.node.runIfKnown(RequestProto.newBuilder().setVersions(request), reply -> {
             if (reply.hasFinding()) {
                 outdated.add(ChangeStep.path(reply.getFinding().getPath()));
@@ -148,7 +156,7 @@ final class KeptRestore {
         return done;
     }
 
-    private void choose(List<Version> ofPath, ChangeSplitter splitter, RemovalTimeline removals)
+    private void choose(List<Version> ofPath, ChangeSplitter splitter, RemovalTimeline removals, NewerFiles newer)
             throws CommandFailure, IOException {
         FilePath path = ofPath.get(0).entry().path();
         if (!paths.match(path) || outdated.contains(path)) {
@@ -157,7 +165,7 @@ final class KeptRestore {
         List<Version> sorted = ofPath.stream().sorted(BY_REMOVAL).toList();
         List<Version> wanted = command.asOf == null
                 ? sorted.stream().filter(this::isWanted).toList()
-                : versionAsOf(command.asOf, sorted).stream().toList();
+                : versionAsOf(command.asOf, sorted, newer).stream().toList();
         if (wanted.isEmpty()) {
             return;
         }
@@ -189,7 +197,7 @@ final class KeptRestore {
      * when a version reached its path, so the first version that was removed since then must also be the oldest one. A
      * restored file keeps its creation time, which is why a repetition leaves it alone.
      */
-    private Optional<Version> versionAsOf(Instant time, List<Version> sorted) {
+    private Optional<Version> versionAsOf(Instant time, List<Version> sorted, NewerFiles newer) throws IOException {
         List<Version> removedSince =
                 sorted.stream().filter(version -> !version.at().isBefore(time)).toList();
         if (removedSince.isEmpty()) {
@@ -201,6 +209,9 @@ final class KeptRestore {
                 .map(version -> version.entry().createdAt())
                 .reduce(time, BinaryOperator.minBy(Comparator.naturalOrder()));
         FileEntry present = candidate.present();
+        if (present != null) {
+            newer.ignore(present);
+        }
         if (present != null && !present.createdAt().isAfter(createdBy)) {
             oldEnough++;
             settle(path);
@@ -282,7 +293,9 @@ final class KeptRestore {
             requireShort(span);
         }
         String wayOut = "'fr restore --list' shows each removal, and marks those that look like a compaction";
-        if (span != null && !span.first().equals(span.last())) {
+        boolean isUndoOfOverwrites = command.asOf != null && command.replace;
+        // The last removal of a job that wrote a file twice has the job's own first output.
+        if (span != null && !span.first().equals(span.last()) && !isUndoOfOverwrites) {
             wayOut += ". " + howToUndo(span.last());
         }
         removals.forEach(listed, item -> warning.addRestored(item.file()));

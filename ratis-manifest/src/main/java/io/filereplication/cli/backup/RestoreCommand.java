@@ -77,7 +77,9 @@ public final class RestoreCommand extends ControlCommand {
             description = {
                 "Gives each file that was deleted or replaced since this time the version that it had then. Add"
                         + " --replace for overwritten files. Nothing is deleted, and a repetition changes no restored"
-                        + " file. If a path has no such version, the command names it, and exits with 3.",
+                        + " file. If the node keeps versions of a path, but cannot tell which one it had then, the command"
+                        + " names the path, and exits with 3. With --replace, it also names the newer files of which the"
+                        + " node keeps no earlier version.",
                 "This undoes no move. It may choose wrongly if a content has returned to its path, or if the right"
                         + " version has left the trash, so try --dry-run first."
             })

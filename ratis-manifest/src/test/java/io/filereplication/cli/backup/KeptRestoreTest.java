@@ -33,6 +33,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.FutureTask;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
@@ -396,6 +397,34 @@ class KeptRestoreTest {
         assertThat(plan(versions, "d/", "--as-of=" + minute(91)).code()).isEqualTo(ExitCode.NOT_FOUND.number());
         assertThat(plan(COMPACTION_AND_MISTAKE, "d/", "--as-of=" + NOON).err())
                 .contains("d/merged (1 B) is restored too");
+    }
+
+    /** The last removal of a job that wrote a file twice has the job's own first output. */
+    @Test
+    void theWarningOfAsOfDoesNotAdviseToUndoOnlyTheLastRemoval() throws Exception {
+        registered.add(entry("d/new", minute(30), 1));
+        List<ReplyProto> versions = List.of(history("d/a", "0-20 20-30", 30), history("d/b", "0-30", 30));
+
+        Said said = plan(versions, "d/", "--replace", "--as-of=" + minute(10));
+
+        assertThat(said.err()).contains("d/new (1 B) stays").doesNotContain("--removed-from");
+    }
+
+    /** The node cannot tell a new file from one whose earlier version has left the trash, or was never here. */
+    @Test
+    void asOfNamesTheNewerFilesOfWhichTheNodeKeepsNoEarlierVersion() throws Exception {
+        Map.of("d/kept", 20, "d/later", 90, "d/old", 5, "d/sub/gone", 20, "e/expired", 20, "other", 20)
+                .forEach((path, created) -> registered.add(entry(path, minute(created), 0)));
+        List<ReplyProto> versions = List.of(history("d/kept", "0-20", 20), history("e/expired", "0-5", 20));
+        String asOf = "--as-of=" + minute(10);
+
+        Said said = plan(versions, "d/", "e/", "--replace", asOf, "--removed-until=" + minute(60));
+
+        assertThat(said.err().lines().filter(line -> line.contains("is newer")))
+                .map(line -> line.split(" ", -1)[0])
+                .containsExactly("d/sub/gone", "e/expired");
+        assertThat(said.err()).contains("no earlier version of 2 files");
+        assertThat(plan(versions, "d/", "--replace", asOf).succeeds().err()).contains("d/later is newer");
     }
 
     @Test
