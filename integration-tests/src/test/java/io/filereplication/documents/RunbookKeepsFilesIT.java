@@ -160,6 +160,8 @@ class RunbookKeepsFilesIT {
                 mount() { rmdir $1 && mv volume $1; }
                 configure n1 n1; start n1
                 for name in stays replaced deleted; do put n1 written/$name 'on the volume'; done
+                # A new node records its storage root only at the first probe after its election.
+                await sh -c 'test -s n1/raft/*/root-id'
                 stop n1
                 mv n1/files volume && mkdir n1/files
                 start n1
