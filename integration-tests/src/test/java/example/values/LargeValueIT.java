@@ -371,6 +371,17 @@ class LargeValueIT {
     }
 
     @Test
+    void aMemberDoesNotStartWithoutItsStateIfAChecksumFileIsDamaged() throws Exception {
+        n1.put("a", "value");
+        purgeLogs();
+        n2.stop();
+        Path snapshot = n2.state.getLatestSnapshot().getFiles().get(0).getPath();
+        Files.writeString(Path.of(snapshot + ".md5"), "");
+
+        assertThatThrownBy(() -> n2.start(cluster.group())).hasStackTraceContaining("Cannot load the snapshots in");
+    }
+
+    @Test
     @Tag("root")
     @Tag("long")
     void aFullDiskLeavesNoPartOfASnapshot() throws Exception {

@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.HashMap;
@@ -15,6 +16,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.stream.Stream;
 import org.apache.ratis.io.MD5Hash;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.Message;
@@ -175,9 +177,22 @@ class LargeValueStateMachine extends BaseStateMachine {
             }
             load(saved);
             setLastAppliedTermIndex(newest.getTermIndex());
+        } else {
+            requireNoSnapshot();
         }
         if (getLifeCycleState() != LifeCycle.State.RUNNING) {
             getLifeCycle().startAndTransition(() -> {});
+        }
+    }
+
+    /** Ratis only logs an error such as a damaged checksum file, and then reports that there is no snapshot. */
+    private void requireNoSnapshot() throws IOException {
+        Path directory = snapshots.getSnapshotFile(0, 0).toPath().getParent();
+        try (Stream<Path> files = Files.list(directory)) {
+            if (files.map(file -> file.getFileName().toString())
+                    .anyMatch(SimpleStateMachineStorage.SNAPSHOT_REGEX.asMatchPredicate())) {
+                throw new IOException("Cannot load the snapshots in " + directory + ". The log says why");
+            }
         }
     }
 
