@@ -6,9 +6,10 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.Scheduler;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
@@ -49,9 +50,9 @@ final class ChangedDirectories {
     private final LongSupplier appliedRecords;
     private final Map<String, Long> marks = new ConcurrentSkipListMap<>();
     /** The directories that the last {@link #syncAll} could not read. */
-    private final List<String> skipped = new ArrayList<>();
-
-    private final AtomicReference<@Nullable StorageException> failureAhead = new AtomicReference<>();
+    private final Queue<String> skipped = new ConcurrentLinkedQueue<>();
+    /** The failed fsync that {@link #syncAll} has yet to throw. */
+    private final AtomicReference<@Nullable StorageException> failure = new AtomicReference<>();
     /** Null before {@link #start} and after {@link #stop}. */
     private volatile @Nullable Scheduler workers;
 
@@ -66,8 +67,8 @@ final class ChangedDirectories {
     }
 
     /**
-     * Enables {@link #syncAhead}. Call this after {@link Switch#finish}, which changes the names of records that are
-     * already applied.
+     * Enables parallel fsyncs and {@link #syncAhead}. The latter must not run before the end of {@link Switch#finish},
+     * which changes the names of records that are already applied.
      */
     void start(Scheduler scheduler, int maxUnderLock) {
         this.maxUnderLock = maxUnderLock;
@@ -94,15 +95,26 @@ final class ChangedDirectories {
     /** Fsyncs all directories, except those that cannot be read, so that they do not stop the other paths. */
     void syncAll() throws StorageException {
         isPrepared = null;
-        StorageException failure = failureAhead.getAndSet(null);
-        if (failure != null) {
-            throw failure;
-        }
         skipped.clear();
-        for (String directory : marks.keySet()) {
-            if (!sync(directory)) {
+        Scheduler scheduler = workers;
+        if (scheduler != null && marks.size() > maxUnderLock) {
+            scheduler.forEachLong(List.copyOf(marks.keySet()), Scheduler.LOOP_THREADS, this::syncOrSkip);
+        } else {
+            marks.keySet().forEach(this::syncOrSkip);
+        }
+        StorageException failed = failure.getAndSet(null);
+        if (failed != null) {
+            throw failed;
+        }
+    }
+
+    private void syncOrSkip(String directory) {
+        try {
+            if (failure.get() == null && !sync(directory)) {
                 skipped.add(directory);
             }
+        } catch (StorageException e) {
+            failure.set(e);
         }
     }
 
@@ -142,7 +154,7 @@ final class ChangedDirectories {
         while (scheduler != null && marks.size() > maxUnderLock && marks.size() < before) {
             before = marks.size();
             scheduler.forEach(List.copyOf(marks.keySet()), directory -> {
-                if (failureAhead.get() == null
+                if (failure.get() == null
                         && workers != null
                         && !Thread.currentThread().isInterrupted()) {
                     syncAndForget(directory, appliedRecords.getAsLong());
@@ -163,7 +175,7 @@ final class ChangedDirectories {
             }
         } catch (StorageException e) {
             if (!isGone(directory)) { // a switch may have removed it after the stat
-                failureAhead.set(e);
+                failure.set(e);
             }
         }
     }

@@ -3,22 +3,29 @@ package io.filereplication.store;
 import static io.filereplication.store.StoreFixture.bytes;
 import static io.filereplication.store.StoreFixture.entry;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
 import io.filereplication.disk.CountingDisk;
+import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.store.PullStore.Result;
 import io.filereplication.store.PullStore.Whole;
 import io.filereplication.store.StoreParts.Action;
+import io.filereplication.time.Scheduler;
+import io.filereplication.time.ThreadScheduler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
@@ -216,6 +223,38 @@ final class ChangedDirectoriesTest {
         journal().directories.syncAhead();
 
         assertThatADeleteOutlastsACompaction("users/1/a");
+    }
+
+    @Test
+    void aStartFsyncsManyDirectoriesOnSeveralThreadsAndFailsIfOneOfThemFails() throws Exception {
+        disk = disk.kill();
+        CountDownLatch together = new CountDownLatch(2);
+        Disk slow = new CountingDisk(disk) {
+            @Override
+            public void sync(String name) throws StorageException {
+                if (name.startsWith("users/")) {
+                    together.countDown();
+                    assertThatCode(() -> assertThat(together.await(1, TimeUnit.MINUTES))
+                                    .isTrue())
+                            .doesNotThrowAnyException();
+                }
+                super.sync(name);
+            }
+        };
+        disk.failWhen(StorageException.Kind.FAILED, "sync users/99"::equals);
+
+        try (Scheduler threads = new ThreadScheduler("test", Scheduler.LOOP_THREADS)) {
+            StoreHost host = new StoreHost(
+                    StoreFixture.GROUP,
+                    StoreFixture.SELF,
+                    fixture.manifest,
+                    entry -> true,
+                    round -> new CompletableFuture<>(),
+                    threads,
+                    () -> fixture.now);
+
+            assertThatThrownBy(() -> Store.open(slow, host, 1)).hasMessage("Injected: sync users/99");
+        }
     }
 
     @ParameterizedTest
