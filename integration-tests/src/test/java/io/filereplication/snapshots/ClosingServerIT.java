@@ -6,6 +6,7 @@ import io.filereplication.cluster.TestCluster;
 import java.lang.reflect.Field;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.raftlog.segmented.SegmentedRaftLog;
@@ -44,6 +45,36 @@ class ClosingServerIT {
             }
 
             assertThat(stopped).succeedsWithin(TestCluster.TIMEOUT);
+        }
+    }
+
+    /** A leader closes its log in this way if the write of an entry fails before its append has returned. */
+    @Test
+    void aServerClosesAlthoughItsLeaderIsStuckInClosingTheLog() throws Exception {
+        try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
+            RaftServerConfigKeys.Log.setSegmentCacheSizeMax(cluster.properties, SizeInBytes.valueOf(1));
+            RaftServerConfigKeys.Snapshot.setAutoTriggerEnabled(cluster.properties, false);
+            cluster.startWith(1, member -> member.ships = false);
+            cluster.writer().write(1);
+            SnapshotMember member = cluster.leader();
+            var log = (SegmentedRaftLog) member.division(cluster.id()).getRaftLog();
+            Field eviction = SegmentedRaftLog.class.getDeclaredField("cacheEviction");
+            eviction.setAccessible(true);
+            FutureTask<Void> append = new FutureTask<>(() -> {
+                try (AutoCloseableLock unused = log.writeLock()) {
+                    ((AwaitToRun) eviction.get(log)).signal();
+                    cluster.await("the eviction waits", () -> isRunning("checkAndEvictCache"));
+                    log.close();
+                }
+                return null;
+            });
+            Thread leader = new Thread(append);
+            leader.start();
+            cluster.await("the deadlock", () -> isRunning("close") && leader.getState() == Thread.State.WAITING);
+
+            member.stop();
+
+            assertThat(append).succeedsWithin(TestCluster.TIMEOUT);
         }
     }
 

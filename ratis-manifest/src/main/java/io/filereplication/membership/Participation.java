@@ -19,6 +19,7 @@ import io.filereplication.status.MemberLog.Commit;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.SerialExecutor;
+import io.filereplication.workaround.ConfigurationFileFix;
 import io.filereplication.workaround.ElectionPause;
 import io.filereplication.workaround.StartingVoterFix;
 import java.io.IOException;
@@ -570,7 +571,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         LogState now = state;
         LocalLog log = now.log();
         try {
-            if (log != null && !now.is(Kind.LOST) && log.restoreConfiguration()) {
+            if (log != null && !now.is(Kind.LOST) && ConfigurationFileFix.restore(log.division)) {
                 host.log().warn(LOG, "raft-meta.conf was missing, empty or outdated: restored it from the log");
             }
         } catch (IOException e) {

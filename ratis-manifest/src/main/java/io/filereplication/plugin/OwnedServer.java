@@ -8,6 +8,7 @@ import io.filereplication.setup.RaftDirectories;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.CacheEvictionFix;
+import io.filereplication.workaround.MetadataFix;
 import io.filereplication.workaround.UnstartedServerFix;
 import java.io.IOException;
 import java.net.BindException;
@@ -342,6 +343,7 @@ final class OwnedServer {
     private void closeServer() {
         try {
             UnstartedServerFix.prepareClose(server);
+            MetadataFix.beforeClose(server);
             CacheEvictionFix.close(server);
         } catch (IOException | RuntimeException e) {
             LOG.warn("{}: the server did not close cleanly", name, e);

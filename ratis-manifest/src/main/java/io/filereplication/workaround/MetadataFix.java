@@ -2,11 +2,13 @@ package io.filereplication.workaround;
 
 import io.filereplication.Problem;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.log.Reasons;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Optional;
@@ -22,6 +24,7 @@ import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.storage.RaftStorageMetadata;
 import org.apache.ratis.util.AtomicFileOutputStream;
+import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -44,7 +47,9 @@ import org.slf4j.LoggerFactory;
  * </ul>
  *
  * <p>Ratis raises a term before it stores it, so the repair waits until a second poll finds that no write has succeeded
- * in between. A healthy group thus sees no request, no election and no lock.
+ * in between, and that none is in progress. A healthy group thus sees no request and no election, even on a slow disk.
+ *
+ * <p>The same poll lets {@link ConfigurationFileFix} restore an emptied {@code raft-meta.conf}.
  *
  * <p>Thread-safe.
  */
@@ -92,7 +97,12 @@ public final class MetadataFix {
         Set<RaftGroupId> stillOutdated = new HashSet<>();
         for (RaftGroupId group : server.getGroupIds()) {
             try {
-                Outdated found = check(server.getDivision(group), outdated.get(group));
+                RaftServer.Division division = server.getDivision(group);
+                if (!isOpen(division)) {
+                    continue;
+                }
+                restoreEmptiedConfiguration(division);
+                Outdated found = check(division, outdated.get(group));
                 if (found != null) {
                     outdated.put(group, found);
                     stillOutdated.add(group);
@@ -104,18 +114,58 @@ public final class MetadataFix {
         outdated.keySet().retainAll(stillOutdated);
     }
 
-    /** Returns null if the file is up to date, or was repaired. */
-    private @Nullable Outdated check(RaftServer.Division division, @Nullable Outdated before) throws IOException {
-        DivisionInfo info = division.getInfo();
-        // Ratis assigns the first role after it has read the file.
-        if (info.getCurrentRole() == null || !info.isAlive()) {
-            return null;
+    /**
+     * Makes a last attempt for each emptied file, because a program may close its server as soon as the disk has space,
+     * and an application's group could then not start again. Blocks.
+     */
+    public static void beforeClose(RaftServer server) {
+        if (server.getLifeCycleState() != LifeCycle.State.RUNNING) {
+            return;
         }
-        Path file = division.getRaftStorage()
+        for (RaftGroupId group : server.getGroupIds()) {
+            try {
+                RaftServer.Division division = server.getDivision(group);
+                if (isOpen(division)) {
+                    restoreEmptiedConfiguration(division);
+                    if (isEmptied(fileOf(division))) {
+                        repair(division);
+                    }
+                }
+            } catch (IOException | RuntimeException e) { // The server must still close.
+                LOG.warn("{}: cannot store the term of {} before it closes: {}", server.getId(), group, Reasons.of(e));
+            }
+        }
+    }
+
+    private static boolean isOpen(RaftServer.Division division) {
+        // Ratis assigns the first role after it has read the file.
+        return division.getInfo().getCurrentRole() != null && division.getInfo().isAlive();
+    }
+
+    static Path fileOf(RaftServer.Division division) {
+        return division.getRaftStorage()
                 .getStorageDir()
                 .getCurrentDir()
                 .toPath()
                 .resolve(FILE_NAME);
+    }
+
+    private static void restoreEmptiedConfiguration(RaftServer.Division division) {
+        try {
+            boolean mayBeOutdated = isEmptied(ConfigurationFileFix.fileOf(division));
+            // A leader may store a newer configuration during the write, so the next round checks the result.
+            while (mayBeOutdated && ConfigurationFileFix.restore(division)) {
+                LOG.info("{}: has stored its members again", division.getMemberId());
+            }
+        } catch (IOException e) {
+            LOG.debug("{} cannot store its members yet", division.getMemberId(), e);
+        }
+    }
+
+    /** Returns null if the file is up to date, or was repaired. */
+    private @Nullable Outdated check(RaftServer.Division division, @Nullable Outdated before) throws IOException {
+        DivisionInfo info = division.getInfo();
+        Path file = fileOf(division);
         RaftStorageMetadata stored = division.getRaftLog().loadMetadata();
         if (info.getCurrentTerm() <= stored.getTerm() && !isEmptied(file)) {
             return null;
@@ -123,14 +173,28 @@ public final class MetadataFix {
         if (before == null || !before.stored().equals(stored)) {
             return new Outdated(stored, null);
         }
-        if (info.isCandidate()) {
-            endCandidacy(division);
+        if (before.problem() == null && !isEmptied(file) && mayBeWriting(division, stored)) {
+            return before;
         }
         try {
             // A candidate that stays one cannot test its disk. It drops the problem, so that it accepts vote requests.
-            return repair(division, file) ? null : new Outdated(stored, null);
+            return repair(division) ? null : new Outdated(stored, null);
         } catch (IOException e) {
             return new Outdated(stored, onFailure.apply(file, e));
+        }
+    }
+
+    /**
+     * Returns true if Ratis's write may only be slow. A failed write ends the thread of an election, and each other
+     * write holds the lock of the group.
+     */
+    private static boolean mayBeWriting(RaftServer.Division division, RaftStorageMetadata stored) throws IOException {
+        synchronized (division) {
+            String election = division.getMemberId() + "-LeaderElection";
+            Thread[] threads = new Thread[2 * division.getThreadGroup().activeCount() + 1];
+            return Arrays.stream(threads, 0, division.getThreadGroup().enumerate(threads))
+                            .anyMatch(thread -> thread.getName().startsWith(election))
+                    || !division.getRaftLog().loadMetadata().equals(stored);
         }
     }
 
@@ -155,8 +219,12 @@ public final class MetadataFix {
         }
     }
 
-    /** Returns false if the server is a candidate, or has closed the group. */
-    private static boolean repair(RaftServer.Division division, Path file) throws IOException {
+    /** Returns false if the server stays a candidate, or has closed the group. */
+    private static boolean repair(RaftServer.Division division) throws IOException {
+        if (division.getInfo().isCandidate()) {
+            endCandidacy(division);
+        }
+        Path file = fileOf(division);
         synchronized (division) {
             DivisionInfo info = division.getInfo();
             if (info.isCandidate() || !info.isAlive()) {

@@ -8,6 +8,7 @@ import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.disk.Trees;
 import java.io.IOException;
+import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -61,13 +62,17 @@ class FailedTermWriteTest {
     /** Puts a directory in the place of Ratis's temporary file, and causes an election. Returns that directory. */
     private Path failElection(RaftGroupId group) throws IOException {
         Path obstacle = Files.createDirectory(metadata(group).resolveSibling("raft-meta.tmp"));
+        beginElection(group);
+        return obstacle;
+    }
+
+    private void beginElection(RaftGroupId group) throws IOException {
         DivisionInfo info = info(group);
         long term = info.getCurrentTerm();
         var stepDown = new TransferLeadershipRequest(ClientId.randomId(), member.id(), group, 1, null, 60_000);
         assertThat(cluster.server(member).server().transferLeadership(stepDown).isSuccess())
                 .isTrue();
         await().atMost(TIMEOUT).until(() -> info.getCurrentTerm() > term);
-        return obstacle;
     }
 
     private void awaitProblemOf(RaftGroupId group) {
@@ -107,6 +112,52 @@ class FailedTermWriteTest {
                         assertThat(Files.readAllLines(metadata(application))).contains("term=" + term, "votedFor=n1"));
         assertThat(info(application).isLeader()).isTrue();
         assertThat(info(application).getCurrentTerm()).isEqualTo(term);
+    }
+
+    /** Ratis's write waits until the named pipe has a reader. */
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void aSlowWriteOfTheTermDoesNotEndTheElection() throws Exception {
+        Path pipe = metadata(application).resolveSibling("raft-meta.tmp");
+        assertThat(FullDiskStartTest.run("mkfifo", pipe.toString())).isTrue();
+        try {
+            DivisionInfo info = info(application);
+            long term = info.getCurrentTerm();
+            beginElection(application);
+
+            await().during(Duration.ofSeconds(4))
+                    .atMost(TIMEOUT)
+                    .failFast(() -> !info.isCandidate() || info.getCurrentTerm() != term + 1)
+                    .until(() -> true);
+        } finally {
+            cluster.closeLater(new RandomAccessFile(pipe.toFile(), "rw"));
+            Files.deleteIfExists(pipe);
+        }
+    }
+
+    /** A program may restart its server as soon as the disk has space. */
+    @Test
+    void aServerRepairsAnEmptiedFileWhenItCloses() throws Exception {
+        Path obstacle = failElection(application);
+        Files.write(metadata(application), new byte[0]);
+        awaitProblemOf(application);
+
+        Files.delete(obstacle);
+        cluster.stop(member);
+
+        assertThat(metadata(application)).isNotEmptyFile();
+    }
+
+    /** After a purge and a restart, the group would otherwise have the members of its first start. */
+    @Test
+    void anEmptiedListOfTheApplicationsMembersIsRestored() throws Exception {
+        Path file = metadata(application).resolveSibling("raft-meta.conf");
+        byte[] members = Files.readAllBytes(file);
+
+        Files.write(file, new byte[0]);
+
+        await().atMost(TIMEOUT).untilAsserted(() -> assertThat(file).isNotEmptyFile());
+        assertThat(file).hasBinaryContent(members);
     }
 
     @Test
