@@ -12,6 +12,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.StreamSupport;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.Message;
@@ -63,6 +64,8 @@ class DiskMember extends Member {
             expectDeath();
             RaftProperties settings = serverProperties();
             RaftServerConfigKeys.setStorageDir(settings, List.of(raftDirectory().toFile()));
+            // By default, the file group keeps the entries that a member lacks, so it would send no snapshot.
+            RaftServerConfigKeys.Log.setPurgeUptoSnapshotIndex(settings, true);
             Words words = new Words();
             FileReplicationServer server = FileReplicationServer.newBuilder()
                     .setServerId(peer().getId())
@@ -75,6 +78,24 @@ class DiskMember extends Member {
             running = new Running(server, group.getGroupId(), words);
             adopt(server.server(), server);
             server.start();
+        }
+
+        /** Closes the server as its program does. */
+        @Override
+        public void stop() {
+            if (isRunning()) {
+                running().server().close();
+            }
+            super.stop();
+        }
+
+        /** A new member gets its file group only after the application's group has added it. */
+        @Override
+        public boolean leads(RaftGroupId group) {
+            return isRunning()
+                    && StreamSupport.stream(server().getGroupIds().spliterator(), false)
+                            .anyMatch(group::equals)
+                    && super.leads(group);
         }
 
         private Running running() {

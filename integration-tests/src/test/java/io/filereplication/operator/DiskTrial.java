@@ -8,6 +8,7 @@ import io.filereplication.FilePath;
 import io.filereplication.Problem;
 import io.filereplication.cluster.Member;
 import io.filereplication.cluster.TestCluster;
+import io.filereplication.disk.Trees;
 import io.filereplication.log.Closer;
 import io.filereplication.setup.FileGroupDirectories;
 import java.io.IOException;
@@ -41,7 +42,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * One case of {@link FullDisksIT}, on three real servers: some disks reject writes at a bad moment, and later work
  * again. The group must then accept a put on each member and have every acknowledged write, also after a restart of all
- * members. The only help is a restart of the members that {@linkplain DiskMember#needsRestart need one}.
+ * members. The only help is a restart of the members that {@linkplain DiskMember#needsRestart need one}, and the
+ * runbook's repair of an application that was stopped on a failing disk.
  */
 final class DiskTrial {
     /** The time for which a request may wait while the disks fail. A later success still counts as acknowledged. */
@@ -154,10 +156,14 @@ final class DiskTrial {
         }
         attempt(members().stream().flatMap(member -> write(member).stream()).toList());
 
+        List<DiskMember> joining = joining();
         if (wanted.repair() == Repair.STOPPED) {
             TestCluster.together(members(), Member::stop);
         }
         fault.end();
+        if (wanted.repair() == Repair.STOPPED && wanted.kind() == Kind.APPLICATION) {
+            followRunbook(joining);
+        }
         startAll();
         if (wanted.moment() == Moment.MEMBER_CHANGE) {
             awaitWithRestarts("the change of members", () -> isSuccess(setMembers()));
@@ -211,9 +217,12 @@ final class DiskTrial {
         long index = leader().files().manifest().appliedIndex();
         start(behind);
         failDisks(behind);
+        // Beside an application, Ratis transfers the snapshot to this directory, and its failure is in no status.
+        Path received = behind.raftDirectory().resolve(fileGroup.getUuid() + "/tmp");
         waitUntil(
                 "a snapshot for " + behind,
                 () -> behind.files().manifest().appliedIndex() >= index
+                        || (wanted.kind() == Kind.APPLICATION && Files.exists(received))
                         || problems(behind).stream().anyMatch(problem -> problem.code() != Problem.Code.NO_LEADER));
     }
 
@@ -271,6 +280,35 @@ final class DiskTrial {
         member.start(RaftGroup.valueOf(
                 cluster.id(),
                 first.contains(member) ? first.stream().map(Member::peer).toList() : List.of()));
+    }
+
+    /** The members that no configuration of the others names. */
+    private List<DiskMember> joining() {
+        return members().stream()
+                .filter(member -> members().stream()
+                        .allMatch(other -> other.division(cluster.id())
+                                        .getRaftConf()
+                                        .getPeer(member.peer().getId())
+                                == null))
+                .toList();
+    }
+
+    /** Repairs each emptied {@code raft-meta} of the application's group. */
+    private void followRunbook(List<DiskMember> joining) throws IOException, InterruptedException {
+        String command = Files.readAllLines(Path.of("../docs/runbook.md")).stream()
+                .filter(line -> line.contains("votedFor="))
+                .findFirst()
+                .orElseThrow();
+        for (DiskMember member : members()) {
+            Path group = member.raftDirectory().resolve(cluster.id().getUuid().toString());
+            Path file = group.resolve("current/raft-meta");
+            if (joining.contains(member) && Files.size(file) == 0) {
+                Trees.delete(group);
+            } else {
+                assertThat(SmallDisk.run("env", "FILE=" + file, "sh", "-ec", command))
+                        .isTrue();
+            }
+        }
     }
 
     private DiskMember leader() {
