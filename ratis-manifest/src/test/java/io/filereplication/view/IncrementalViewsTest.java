@@ -182,6 +182,25 @@ class IncrementalViewsTest {
     }
 
     @Test
+    @Tag("slow")
+    void aViewStaysWholeWhenTheNodeIsSoFarBehindThatItsDirectoryShowsAPartOfAChange() throws Exception {
+        List<FileEntry> before = assertCurrent().files();
+
+        changeElsewhere(List.of("db/old/a"), List.of("db/merged"));
+        for (int change = 0; change < 8; change++) {
+            String parent = "many/" + change + "/";
+            changeElsewhere(
+                    List.of(),
+                    IntStream.range(0, 10_000).mapToObj(i -> parent + i).toList());
+        }
+        node.time.runAll();
+
+        assertThat(node.local.published(FilePath.of("db/old/a"))).isNull();
+        assertThat(node.puller.fullyCaughtUp()).isTrue();
+        assertShows(newest(), before);
+    }
+
+    @Test
     void anEmptyViewIsServedAndReplacedAfterAnotherProgramHasDeletedIt() throws Exception {
         change(List.of("db/old/a", "db/old/b"), Map.of());
         Trees.walk(directory, file -> {}, below -> {

@@ -2,6 +2,7 @@ package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.Comparator;
@@ -480,14 +481,34 @@ final class PendingChanges {
      */
     synchronized @Nullable State giveUp(FilePath path) {
         ChangeGroup group = groups.map.get(path);
-        if (group == null) {
-            return null;
-        }
+        return group == null ? null : giveUp(group);
+    }
+
+    private State giveUp(ChangeGroup group) {
         group.newest.paths.keySet().forEach(groups.map::remove);
         toCheck.remove(group);
         suspended.remove(group);
         forgetMissed(group.newest);
         return group.newest;
+    }
+
+    /**
+     * Gives up the groups that only delete files, and the others too if they have more than {@code maxPaths} paths.
+     * Returns their newest states. The deletes go first, because a part of them never shows new files beside old ones.
+     */
+    synchronized List<State> giveUpBacklog(int maxPaths) {
+        List<State> givenUp =
+                new ArrayList<>(giveUpEach(group -> group.newest.files().isEmpty()));
+        if (size() > maxPaths) {
+            givenUp.addAll(giveUpEach(group -> true));
+        }
+        return givenUp;
+    }
+
+    private List<State> giveUpEach(Predicate<ChangeGroup> isSelected) {
+        List<ChangeGroup> selected =
+                groups.map.values().stream().distinct().filter(isSelected).toList();
+        return selected.stream().map(this::giveUp).toList();
     }
 
     /**

@@ -61,8 +61,8 @@ record PullParts(
     }
 
     /**
-     * Returns true while the manifest applies a change of several paths, during which the store publishes and removes
-     * no single file. The owner then polls, because no listener is called at the end of a log entry.
+     * Returns true while the manifest applies a change of several paths, during which the store removes no single file.
+     * The owner then polls, because no listener is called at the end of a log entry.
      */
     boolean waitsForManifest() {
         boolean isMidChange = manifest.isMidChange();
@@ -70,6 +70,13 @@ record PullParts(
             owner.wakeSoon();
         }
         return isMidChange;
+    }
+
+    /** Like {@link #waitsForManifest()}, but false unless the change that is being applied has put {@code path}. */
+    boolean waitsForManifest(FilePath path) {
+        long applied = manifest.appliedIndex();
+        FileEntry registered = manifest.get(path);
+        return registered != null && registered.contentLsn().index() > applied && waitsForManifest();
     }
 
     /** The pause before a retry. It doubles with each step, and has jitter. */

@@ -107,6 +107,9 @@ final class Readiness {
     private boolean caughtUp;
     private long frozen = -1;
     private long mixedUpTo = -1;
+    /** True until the deleted files of the changes that were given up are removed. */
+    private boolean removesInParts;
+
     private boolean announcedReady;
 
     Readiness(PullParts parts, Announcements announcements) {
@@ -259,6 +262,7 @@ final class Readiness {
     /** Records that the files of a change will be published one by one. */
     void changeGivenUp() {
         mixedUpTo = manifest.appliedIndex();
+        removesInParts = true;
     }
 
     /** The puller closes, and no longer detects missing files. {@link #caughtUpIndex} stops growing. */
@@ -293,14 +297,15 @@ final class Readiness {
     private void publish() {
         caughtUp |= scan == Scan.FINISHED && awaited.isEmpty() && !sinceScan.foundByScan();
         boolean ready = caughtUp && followsLog && blocked.isEmpty();
-        summary = new Summary(completed, caughtUp, ready, firstMissing(), frozen, mixedUpTo);
+        summary = new Summary(completed, caughtUp, ready, firstMissing(), frozen, removesInParts ? NONE : mixedUpTo);
     }
 
     /**
      * Publishes the summary, and has a worker notify the application if the readiness has changed. Runs after each
      * event.
      */
-    void startWork() {
+    void startWork(boolean areRemovalsDone) {
+        removesInParts &= !areRemovalsDone;
         publish();
         boolean ready = summary.ready();
         if (ready != announcedReady && !announcing.isBusy()) {

@@ -46,6 +46,11 @@ final class RemovalQueue {
         }
     }
 
+    /** Returns true if no path waits or is being removed, and no scan is about to add one. */
+    boolean isIdle() {
+        return waiting.isEmpty() && !slot.isBusy() && scans.isIdle();
+    }
+
     /** Starts the worker if paths wait. {@code onRemoved} runs on the owner, for each path that has lost its file. */
     void startWork(Consumer<FilePath> onRemoved) {
         if (!waiting.isEmpty() && !parts.waitsForManifest()) {

@@ -53,6 +53,11 @@ final class ScanSchedule {
         return due;
     }
 
+    /** Returns true if no scan runs, is due, or was requested with {@link #later}. */
+    boolean isIdle() {
+        return lastScanTime != null && due == Due.NOTHING && !isRepeatScheduled;
+    }
+
     /** Requests a scan now, and then periodically. */
     void start() {
         now();

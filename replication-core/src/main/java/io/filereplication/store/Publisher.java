@@ -343,7 +343,9 @@ final class Publisher {
         if (registered == null || !registered.hasContentOf(entry)) {
             return Outcome.of(applied >= entry.contentLsn().index() ? Result.SUPERSEDED : Result.POSTPONED);
         }
-        if (manifest.isMidChange()) {
+        // The puller knows the changes of earlier log entries, so only a file of this one may belong to an unknown
+        // change.
+        if (registered.contentLsn().index() > applied && manifest.isMidChange()) {
             return Outcome.of(Result.MID_CHANGE);
         }
         if (undoesRegistration || wanted.isChanging(entry.path())) {

@@ -241,7 +241,7 @@ public interface PullStore extends StoreQueries, FileSource {
          * again.
          */
         POSTPONED,
-        /** The manifest is applying a change of several paths. Try again when it has finished. */
+        /** The manifest is applying a change of several paths, which may include this one. Try again afterwards. */
         MID_CHANGE,
         FAILED,
         /**

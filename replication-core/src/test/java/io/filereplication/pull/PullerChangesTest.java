@@ -11,11 +11,13 @@ import io.filereplication.Lsn;
 import io.filereplication.StorageException;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
+import io.filereplication.store.PullStore;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -72,15 +74,49 @@ class PullerChangesTest {
         node.assertNotHere(LATEST);
     }
 
-    @ParameterizedTest
-    @ValueSource(ints = {0, 30, 5_000})
-    void aPutWaitsOnlyUntilAChangeOfOtherPathsIsApplied(int changeMillis) {
+    @Test
+    void aPutDoesNotWaitUntilALaterChangeIsApplied() {
         node.fetcher.has(A, content("single"));
         FileEntry single = node.manifest.register(MERGED, content("single"), A);
 
-        meetsAChange("publish", Duration.ofMillis(changeMillis), () -> node.assertNotHere(MERGED));
+        meetsAChange("publish", Duration.ZERO, () -> node.assertHere(single));
+    }
 
-        node.assertHere(single);
+    /** During a mass delete, the manifest is nearly always applying a change. */
+    @Test
+    void aPutWaitsForOneSwitchOfAMassDelete() {
+        List<FilePath> old =
+                IntStream.range(0, 10).mapToObj(i -> FilePath.of("old/" + i)).toList();
+        change("rows", old);
+        node.switches.clear();
+
+        node.files.put(MERGED, content("single"));
+        node.manifest.register(MERGED, content("single"), OneNode.SELF);
+        for (int i = 0; i < 8; i += 2) {
+            change(node, "", List.of(), old.get(i), old.get(i + 1));
+        }
+        var unused = node.manifest.show(List.of(), content(""), A, old.subList(8, 10), new ArrayList<>());
+        node.run();
+
+        assertThat(node.switches.subList(0, 2)).contains("+[merged] -[]");
+    }
+
+    @Test
+    void aFileOfTheChangeThatIsBeingAppliedIsNotPublishedAlone() {
+        node.fetcher.has(A, content("rows"));
+        List<FileEntry> entries = new ArrayList<>();
+        Runnable announcement =
+                node.manifest.show(List.of(INDEX.value(), LATEST.value()), content("rows"), A, List.of(), entries);
+
+        node.puller.enqueue(entries.get(0));
+        node.advance(Duration.ofMillis(30));
+        assertThat(node.files.files().publish(entries.subList(0, 1)).files())
+                .extracting(PullStore.Outcome::result)
+                .containsExactly(PullStore.Result.MID_CHANGE);
+
+        announcement.run();
+        node.advance(Duration.ofMillis(1));
+        assertThat(node.switches).containsExactly("+[index, latest] -[]");
     }
 
     @ParameterizedTest
