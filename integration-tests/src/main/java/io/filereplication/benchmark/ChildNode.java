@@ -6,6 +6,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * The benchmark's side of a node in another process. Each method sends a command to {@link NodeMain}. Not thread-safe.
@@ -153,7 +155,21 @@ final class ChildNode {
 
     /** Deletes all registered files below {@code prefix}. */
     void delete(String prefix) throws IOException {
-        done("delete " + prefix);
+        delete(prefix, 1_000);
+    }
+
+    void delete(String prefix, int perChange) throws IOException {
+        done("delete " + prefix + " " + perChange);
+    }
+
+    /** Runs a command of {@link PauseCommands}. */
+    void pauses(Object... words) throws IOException {
+        done("pauses " + Stream.of(words).map(String::valueOf).collect(Collectors.joining(" ")));
+    }
+
+    /** Runs a command of {@link PauseCommands} whose reply is a number. */
+    long pausesNumber(String command) throws IOException {
+        return Long.parseLong(process.send("pauses " + command));
     }
 
     /** Waits until {@code count} files were published since the last call. Returns the time of the last one. */

@@ -2,13 +2,15 @@ package io.filereplication.benchmark;
 
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /**
  * The benchmark {@code latency}: puts files of 4 KiB on an idle cluster of three nodes. Measures the time until the put
  * returns, and the time until all other nodes have published the file. For comparison, measures a commit of a bare
- * counter. Puts alternate between a quorum of copies and one copy. Also measures puts beside other writers.
+ * counter. Puts alternate between a quorum of copies and one copy. Also measures puts beside other writers, and beside
+ * the operations of {@link PauseBenchmark}.
  */
 final class LatencyBenchmark {
     private static final int NODES = 3;
@@ -41,7 +43,27 @@ final class LatencyBenchmark {
             double put50,
             double oneCopy50) {}
 
+    private enum Row {
+        PUTS,
+        DELETE,
+        DIRECTORIES
+    }
+
     void run() throws Exception {
+        Set<Row> rows = BenchmarkProperties.selected("latency.rows", Row.class);
+        PauseBenchmark pauses = new PauseBenchmark(workspace, report, quick);
+        if (rows.contains(Row.PUTS)) {
+            measurePuts();
+        }
+        if (rows.contains(Row.DELETE)) {
+            Workspace.forEachBuild(pauses::massDelete);
+        }
+        if (rows.contains(Row.DIRECTORIES)) {
+            Workspace.forEachBuild(pauses::manyDirectories);
+        }
+    }
+
+    private void measurePuts() throws Exception {
         Path directory = workspace.inMemory("latency");
         try (NodeGroup nodes = NodeGroup.start(workspace, directory, NODES);
                 CounterGroup counters = new CounterGroup(workspace, directory, NODES)) {

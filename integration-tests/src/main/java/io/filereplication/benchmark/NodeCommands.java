@@ -56,7 +56,8 @@ import org.jspecify.annotations.Nullable;
  *   viewed PATH FILE       puts one file: time of begin, of end, and at which a reader has
  *                          a followed view with the file
  *   register PREFIX        "ok" after all files in place below PREFIX are registered
- *   delete PREFIX          "ok" after all registered files below PREFIX are deleted from the manifest
+ *   delete PREFIX N        "ok" after all registered files below PREFIX are deleted from the manifest, N in each change
+ *   pauses ...             a command of {@link PauseCommands}
  *   sent ID                bytes of files that this node has sent to that member
  *   published COUNT        waits until COUNT files were published on this node since the last call:
  *                          time of the last one
@@ -72,7 +73,6 @@ import org.jspecify.annotations.Nullable;
  */
 final class NodeCommands {
     private static final int TIMEOUT_SECONDS = 300;
-    private static final int PAGE = 1_000;
     private static final int PIECE_BYTES = 64 << 10;
     private static final int OTHER_WRITERS = 4;
     private static final int FILES_PER_GROUP = 4;
@@ -80,6 +80,7 @@ final class NodeCommands {
     private final FileReplicationNode node;
     private final PublishedFiles published;
     private final MemoryPeaks memory;
+    private final PauseCommands pauses;
     private final Semaphore newViews = new Semaphore(0);
     private @Nullable CommitProbe commits;
     private @Nullable FollowedViews views;
@@ -88,6 +89,7 @@ final class NodeCommands {
         this.node = node;
         this.published = published;
         this.memory = memory;
+        this.pauses = new PauseCommands(node, published);
     }
 
     String handle(List<String> words) throws Exception {
@@ -119,7 +121,8 @@ final class NodeCommands {
             case "follow" -> follow(arguments.get(0), Path.of(arguments.get(1)));
             case "viewed" -> viewed(arguments.get(0), Path.of(arguments.get(1)));
             case "register" -> register(arguments.get(0));
-            case "delete" -> delete(arguments.get(0));
+            case "delete" -> delete(arguments.get(0), Integer.parseInt(arguments.get(1)));
+            case "pauses" -> pauses.handle(arguments);
             case "sent" -> {
                 PeerServeStats sent = node.group().serveStats().peers().get(NodeId.of(arguments.get(0)));
                 yield Long.toString(sent == null ? 0 : sent.bytes());
@@ -300,10 +303,10 @@ final class NodeCommands {
         return result.failed() == 0 ? "ok" : result.toString();
     }
 
-    private String delete(String prefix) throws Exception {
-        for (List<FileEntry> page = page(prefix, null);
+    private String delete(String prefix, int perChange) throws Exception {
+        for (List<FileEntry> page = page(prefix, null, perChange);
                 !page.isEmpty();
-                page = page(prefix, page.get(page.size() - 1).path())) {
+                page = page(prefix, page.get(page.size() - 1).path(), perChange)) {
             try (FileChange change = node.files().change()) {
                 page.forEach(entry -> change.delete(entry.path()));
                 List<FileEntry> unused = change.commitAsync().get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
@@ -312,8 +315,8 @@ final class NodeCommands {
         return "ok";
     }
 
-    private List<FileEntry> page(String prefix, @Nullable FilePath after) {
-        return node.files().list(prefix + "/", after, PAGE);
+    private List<FileEntry> page(String prefix, @Nullable FilePath after, int limit) {
+        return node.files().list(prefix + "/", after, limit);
     }
 
     private String members(List<String> peers) throws IOException {

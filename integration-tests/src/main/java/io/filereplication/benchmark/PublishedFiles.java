@@ -4,12 +4,13 @@ import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
 import java.util.concurrent.TimeUnit;
 
-/** Counts the files that a node publishes. Thread-safe. */
+/** Counts the files that a node publishes, and how often it stops being ready. Thread-safe. */
 final class PublishedFiles implements FileEvents {
     private static final long TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(300);
 
     private int count;
     private long lastNanos;
+    private int timesUnready;
 
     @Override
     public void onPublished(FileEntry entry) {
@@ -19,6 +20,15 @@ final class PublishedFiles implements FileEvents {
     @Override
     public void onReplaced(FileEntry before, FileEntry entry) {
         one();
+    }
+
+    @Override
+    public synchronized void onReadinessChanged(boolean ready) {
+        timesUnready += ready ? 0 : 1;
+    }
+
+    synchronized int timesUnready() {
+        return timesUnready;
     }
 
     private synchronized void one() {
