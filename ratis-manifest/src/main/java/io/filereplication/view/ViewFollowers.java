@@ -26,11 +26,14 @@ import java.time.Duration;
 import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
@@ -54,6 +57,9 @@ public final class ViewFollowers implements ManifestListener {
     /** A shorter failure, such as a burst of slow readers, is not reported as a problem. */
     private static final Duration MIN_STALL = Duration.ofSeconds(10);
 
+    /** Limits {@link #stamps}, in which a command that has ended leaves its prefix. */
+    private static final int MAX_STAMPS = 128;
+
     private final Callbacks threads;
     private final @Nullable Scheduler timer;
     private final Creator creator;
@@ -62,6 +68,10 @@ public final class ViewFollowers implements ManifestListener {
     private final NodeLog log;
     private final @Nullable SpaceRecovery recovery;
     private final List<Follower> followers = new CopyOnWriteArrayList<>();
+    /** The prefixes whose files have not changed since their {@link #stamp}. */
+    private final Map<String, Long> stamps = new ConcurrentHashMap<>();
+
+    private final AtomicLong lastStamp = new AtomicLong();
     /** Guarded by this object, so that a new follower cannot miss the close. */
     private boolean isNodeClosed;
 
@@ -206,6 +216,17 @@ public final class ViewFollowers implements ManifestListener {
         return follower;
     }
 
+    /**
+     * Returns a number that stays the same only while no file with the prefix changes, for a follower in another
+     * process. A new number is at least {@code lastSwitch}, so that it differs from those before a restart.
+     */
+    public long stamp(String prefix, long lastSwitch) {
+        if (stamps.size() > MAX_STAMPS) {
+            stamps.clear();
+        }
+        return stamps.computeIfAbsent(prefix, key -> lastStamp.updateAndGet(last -> Math.max(last + 1, lastSwitch)));
+    }
+
     /** The longest time for which a follower has been waiting for its next view. Never blocks. */
     public Duration lag() {
         return followers.stream()
@@ -244,6 +265,9 @@ public final class ViewFollowers implements ManifestListener {
     }
 
     private void tell(Edit edit) {
+        if (!stamps.isEmpty()) {
+            stamps.keySet().removeIf(edit.path()::isListedWith);
+        }
         for (Follower follower : followers) {
             if (edit.path().isListedWith(follower.prefix)) {
                 follower.source.note(edit);
@@ -270,6 +294,7 @@ public final class ViewFollowers implements ManifestListener {
 
     @Override
     public void replaced() {
+        stamps.clear();
         for (Follower follower : followers) {
             follower.source.note(null);
             follower.wake();

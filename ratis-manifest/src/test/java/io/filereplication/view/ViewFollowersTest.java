@@ -142,6 +142,23 @@ class ViewFollowersTest {
     }
 
     @Test
+    void theStampOfAPrefixChangesOnlyWithItsFiles() {
+        List<Long> stamps = new ArrayList<>(List.of(followers.stamp("sales/", 100)));
+        announce("stock/a");
+        followers.published(FilePath.of("stock/a"));
+        assertThat(stamps).containsExactly(100L).contains(followers.stamp("sales/", 102));
+
+        List<Runnable> changes = List.of(
+                () -> announce("sales/a"), () -> followers.published(FilePath.of("sales/a")), followers::replaced);
+        for (Runnable change : changes) {
+            change.run();
+            stamps.add(followers.stamp("sales/", 102));
+        }
+
+        assertThat(stamps).doesNotHaveDuplicates();
+    }
+
+    @Test
     void anIdleFollowerDoesNothing() {
         time.advance(LONG);
         announce("stock/a");
