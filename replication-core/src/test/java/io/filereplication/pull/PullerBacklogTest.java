@@ -11,6 +11,7 @@ import io.filereplication.Lsn;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AutoClose;
@@ -91,6 +92,36 @@ class PullerBacklogTest {
         assertThat(removedBefore)
                 .singleElement()
                 .satisfies(count -> assertThat(count).isLessThan(CHANGES / 2));
+    }
+
+    @Test
+    void aCallerIsSlowedOnlyWhileItsDeleteWaitsInALargeBacklog() {
+        List<FileEntry> old = publishOldFiles();
+        deleteFasterThanTheDisk(old.subList(0, 2));
+        assertThat(node.puller.awaitBacklog(old.get(1).path())).isDone();
+        node.run();
+
+        deleteFasterThanTheDisk(old.subList(2, 5));
+        assertThat(node.puller.awaitBacklog(FilePath.of("other"))).isDone();
+        CompletableFuture<Void> slowed = node.puller.awaitBacklog(old.get(4).path());
+        assertThat(slowed).isNotDone();
+
+        node.advance(Duration.ofMillis(20));
+        assertThat(slowed).isCompleted();
+    }
+
+    @Test
+    void aCallerIsSlowedForFiveSecondsIfTheDiskRemovesNothing() {
+        List<FileEntry> old = publishOldFiles();
+        node.files.disk.block(name -> name.startsWith("old/"));
+        deleteFasterThanTheDisk(old.subList(0, 3));
+
+        CompletableFuture<Void> slowed = node.puller.awaitBacklog(old.get(2).path());
+        node.advance(Duration.ofMillis(4_900));
+        assertThat(slowed).isNotDone();
+
+        node.advance(Duration.ofMillis(200));
+        assertThat(slowed).isCompleted();
     }
 
     @Test
