@@ -1,7 +1,6 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
-import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.LogHistory;
@@ -12,8 +11,6 @@ import io.filereplication.status.MemberLog.Commit;
 import io.filereplication.workaround.ElectionPause;
 import io.filereplication.workaround.StartingVoterFix;
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
@@ -27,11 +24,9 @@ import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
-import org.apache.ratis.server.raftlog.LogProtoUtils;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.storage.RaftStorageMetadata;
 import org.apache.ratis.statemachine.SnapshotInfo;
-import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.apache.ratis.util.function.CheckedSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -175,54 +170,6 @@ final class LocalLog {
 
     long configurationIndex() {
         return division.getRaftConf().getLogEntryIndex();
-    }
-
-    /**
-     * Writes {@code raft-meta.conf} again if it is missing, empty or older than the applied configuration. Ratis writes
-     * that file only while it applies the entry, and only logs a failure, so the node would forget its members with the
-     * next purge. Returns true if it wrote the file. Blocks.
-     *
-     * <p>This is safe for Raft, because an applied configuration is committed, and Ratis has finished its own write.
-     */
-    boolean restoreConfiguration() throws IOException {
-        Path file = division.getRaftStorage()
-                .getStorageDir()
-                .getCurrentDir()
-                .toPath()
-                .resolve("raft-meta.conf");
-        if (!lacksAppliedConfiguration(file)) {
-            return false;
-        }
-        // Ratis adopts a configuration from a leader's entries under this lock, so it applies no newer one meanwhile.
-        synchronized (division) {
-            RaftConfiguration configuration = division.getRaftConf();
-            if (!log.isOpened() || !lacksAppliedConfiguration(file)) {
-                return false;
-            }
-            long index = configuration.getLogEntryIndex();
-            // The entry may be purged already, or may have come with a snapshot.
-            LogEntryProto entry = log.get(index);
-            if (entry == null || !entry.hasConfigurationEntry()) {
-                entry = LogProtoUtils.toLogEntryProto(configuration, null, index);
-            }
-            // Ratis stores the configuration of a snapshot without the lock, so its temporary file may be in use.
-            DurableFiles.LOCAL.replace(file, ".restored", entry::writeTo);
-            return true;
-        }
-    }
-
-    private boolean lacksAppliedConfiguration(Path file) throws IOException {
-        long index = configurationIndex();
-        return index <= appliedIndex() && storedIndex(file) < index;
-    }
-
-    private static long storedIndex(Path file) throws IOException {
-        try {
-            LogEntryProto stored = LogEntryProto.parseFrom(Files.readAllBytes(file));
-            return stored.hasConfigurationEntry() ? stored.getIndex() : RaftLog.INVALID_LOG_INDEX;
-        } catch (NoSuchFileException | InvalidProtocolBufferException e) {
-            return RaftLog.INVALID_LOG_INDEX;
-        }
     }
 
     /** Voters and listeners of the newest configuration. */

@@ -13,6 +13,7 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.plugin.EmbeddedMember;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.workaround.ElectionPause;
+import io.filereplication.workaround.ConfigurationFileFix;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -156,7 +157,7 @@ public final class MembershipSyncs {
                     .getCurrentDir()
                     .toPath();
             Files.delete(current.resolve("raft-meta.conf"));
-            trace.of(log::restoreConfiguration).is("""
+            trace.of(() -> ConfigurationFileFix.restore(log.division)).is("""
                     create n1/raft/<uuid>/current/raft-meta.conf.restored
                     write n1/raft/<uuid>/current/raft-meta.conf.restored
                     fsync n1/raft/<uuid>/current/raft-meta.conf.restored
