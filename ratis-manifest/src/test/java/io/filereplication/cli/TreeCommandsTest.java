@@ -442,7 +442,7 @@ class TreeCommandsTest {
         Map<String, Long> first = followed("first", Map.of());
 
         ask("put", source, "unfollowed/a").succeeds();
-        assertThat(followed("second", first)).containsOnlyKeys("switch");
+        assertThat(followed("second", first)).containsExactly(Map.entry("switch", first.get("switch")));
         assertThat(work.resolve("second")).doesNotExist();
 
         ask("put", source, "followed/b").succeeds();

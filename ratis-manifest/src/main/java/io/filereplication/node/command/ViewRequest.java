@@ -22,7 +22,9 @@ record ViewRequest(ReplicatedGroup group) {
             throws StorageException, IOException, InterruptedException, CommandFailure {
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
         // Read before the view is made: if files change in between, the next request makes a new view.
-        long last = group.files().lastSwitch();
+        long last = group.localFiles()
+                .followers()
+                .stamp(request.getPrefix(), group.files().lastSwitch());
         if (last == request.getUnless()) {
             return Conversation.done(ExitCode.OK, Map.of("switch", last));
         }
