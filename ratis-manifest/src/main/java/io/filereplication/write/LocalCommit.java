@@ -512,6 +512,9 @@ final class LocalCommit {
                 node.puller().enqueue(entry);
             }
         }
+        if (change.deletes().size() > 1) {
+            published.add(node.puller().awaitBacklog(change.deletes().get(0).path()));
+        }
         become(State.PUBLISHING);
         var unused = CompletableFuture.allOf(published.toArray(CompletableFuture[]::new))
                 .whenComplete((all, failure) -> {

@@ -8,10 +8,12 @@ import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.client.OneNodesFiles;
 import io.filereplication.manifest.Change;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -62,6 +64,33 @@ final class DeleteTest {
         CompletableFuture<Boolean> deleted = node.files.deleteAsync(HOT);
         node.time.runReady();
         return deleted;
+    }
+
+    @Test
+    void aChangeWhoseDeletesWaitInALargeBacklogReturnsAfterAtMostFiveSeconds() {
+        node.startPulling();
+        node.puller.pause();
+        for (String directory : List.of("a/", "b/", "c/")) {
+            List<Change.Put> missing = IntStream.range(0, 7_000)
+                    .mapToObj(i -> FilePath.of(directory + i))
+                    .map(path -> new Change.Put(path, Sha256.of(new byte[32]), 1, Instant.EPOCH, Attributes.NONE, null))
+                    .toList();
+            node.log.write(OTHER, new Change(node.log.leader.round(), List.of(), missing, ByteString.EMPTY));
+        }
+
+        CompletableFuture<Boolean> single = node.files.deleteAsync(FilePath.of("a/0"));
+        CompletableFuture<?> several = node.files
+                .change()
+                .delete(FilePath.of("a/1"))
+                .delete(FilePath.of("a/2"))
+                .commitAsync();
+        node.time.runReady();
+        assertThat(single).isCompleted();
+        assertThat(node.files.get(FilePath.of("a/1"))).isNull();
+        assertThat(several).isNotDone();
+
+        node.time.advance(Duration.ofMillis(5_100));
+        assertThat(several).isCompleted();
     }
 
     @Test
