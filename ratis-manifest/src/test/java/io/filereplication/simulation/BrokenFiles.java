@@ -377,7 +377,7 @@ final class BrokenFiles {
 
     /** The fsync of a directory begins before the end of its switch, and yet the directory is forgotten. */
     static Variant forgetsDirectoriesEarly() {
-        return new Variant.Compactions() {
+        return new Compactions() {
             @Override
             public boolean forgetsDirectoriesEarly() {
                 return true;

@@ -21,7 +21,7 @@ final class SimulationMain {
     private static final Map<String, Variant> WORKLOADS = Map.of(
             "simulation.moves", Variant.MOVES,
             "simulation.uploads", Variant.UPLOADS,
-            "simulation.compactions", Variant.COMPACTIONS,
+            "simulation.compactions", Compactions.VARIANT,
             "simulation.callers", Variant.CALLERS,
             "simulation.stalls", Variant.STALLS,
             "simulation.placements", Placements.VARIANT,

@@ -63,7 +63,7 @@ final class SimulationTest {
     @Test
     @Tag("long")
     void compactionsOfTheJournalBringNoDeletedFileBack() {
-        SeedRange.Result result = new SeedRange(FIRST, SEEDS_WITH_COMPACTIONS, () -> Variant.COMPACTIONS).run(KERNELS);
+        SeedRange.Result result = new SeedRange(FIRST, SEEDS_WITH_COMPACTIONS, () -> Compactions.VARIANT).run(KERNELS);
 
         assertThat(result.reports()).as(result.summary()).isEmpty();
     }

@@ -53,9 +53,6 @@ interface Variant {
         }
     };
 
-    /** The real code, with frequent compactions of the journal, and more deletes and crashes. */
-    Variant COMPACTIONS = new Compactions();
-
     /** The real code under {@link Callers}, with other settings in each seed. */
     Variant CALLERS = new Variant() {
         @Override
@@ -71,22 +68,6 @@ interface Variant {
             return true;
         }
     };
-
-    /** See {@link #COMPACTIONS}. */
-    class Compactions implements Variant {
-        @Override
-        public int action(int drawn) {
-            if (drawn < Disturbance.JUMP_CLOCK) {
-                return drawn;
-            }
-            return drawn % 2 == 0 ? Disturbance.DELETE : Disturbance.CRASH;
-        }
-
-        @Override
-        public boolean compactsOften() {
-            return true;
-        }
-    }
 
     default Variant forSeed(SplittableRandom random) {
         return this;
