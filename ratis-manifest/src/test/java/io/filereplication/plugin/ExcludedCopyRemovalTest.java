@@ -9,7 +9,9 @@ import io.filereplication.Attributes;
 import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.Problem.Code;
+import io.filereplication.ReplicationFilter;
 import io.filereplication.pull.PullNumber;
+import io.filereplication.status.DiskProbe;
 import io.filereplication.status.NodeStatus;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -36,6 +38,7 @@ final class ExcludedCopyRemovalTest {
     private static final FilePath OTHER = FilePath.of("other");
 
     private static final Attributes COLD = Attributes.of(Map.of("tier", "cold"));
+    private static final ReplicationFilter NOT_COLD = (path, attributes) -> !attributes.equals(COLD);
 
     @AutoClose
     private final LocalCluster cluster = new LocalCluster();
@@ -96,13 +99,31 @@ final class ExcludedCopyRemovalTest {
         assertThat(first.group().changeMembers().remove(n2.id(), BOUND)).hasSize(1);
     }
 
+    @Test
+    @Tag("long")
+    void aHolderThatRestartsWithoutItsVolumeStays() throws Exception {
+        startTwoVoters(false);
+        Path raft = n1.raft().resolve(cluster.id().getUuid().toString());
+        await().atMost(BOUND).until(() -> DiskProbe.haveSameRootId(n1.files(), raft));
+        cluster.stop(n1);
+        Files.move(n1.files(), cluster.directory().resolve("volume"));
+
+        ReplicatedGroup restarted =
+                cluster.start(n1.nodeBuilder(cluster.group(n1, n2)).setFilter(NOT_COLD)).group();
+        await().atMost(BOUND).until(restarted::fullyCaughtUp);
+
+        assertStays(n1, FILE);
+        assertThat(restarted.acceptManifestAsync()).succeedsWithin(BOUND);
+        assertThat(second.group().changeMembers().remove(n1.id(), BOUND)).hasSize(1);
+    }
+
     /** Leaves n1 with an excluded copy of {@link #FILE}, and n2 too if {@code bothHaveCopies}. */
     private void startTwoVoters(boolean bothHaveCopies) throws Exception {
         n1 = cluster.member("n1");
         n2 = cluster.member("n2");
         EmbeddedMember n3 = cluster.member("n3");
         RaftGroup group = cluster.group(n1, n2, n3);
-        first = cluster.start(n1.nodeBuilder(group).setFilter((path, attributes) -> !attributes.equals(COLD)));
+        first = cluster.start(n1.nodeBuilder(group).setFilter(NOT_COLD));
         second = cluster.start(n2.nodeBuilder(group)
                 .setFilter((path, attributes) -> bothHaveCopies && path.equals(FILE) && !attributes.equals(COLD)));
         FileReplicationNode origin = cluster.start(n3.nodeBuilder(group));
