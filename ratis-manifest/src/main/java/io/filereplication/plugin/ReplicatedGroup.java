@@ -427,8 +427,9 @@ public final class ReplicatedGroup {
      * Confirms that the manifest is right, although the files on this disk belong to another history or to a later
      * state of this one. Only then does this node remove the {@link #surplus}. To keep those files, register them first
      * with {@link FileReplication#registerTreeAsync}, or restore the versions that {@link FileReplication#deleted}
-     * lists. Also ends the warning about a storage root that was replaced. Completes when this node has applied
-     * everything that is committed now and has recorded the confirmation.
+     * lists. Also ends the warning about a storage root that was replaced, so that a removal of this node no longer
+     * waits for the files on its former volume. Completes when this node has applied everything that is committed now
+     * and has recorded the confirmation.
      */
     public CompletableFuture<Void> acceptManifestAsync() {
         Runnable acceptRoot = () -> JavaUtils.runAsUnchecked(parts.disks::acceptRoot, CompletionException::new);

@@ -108,8 +108,9 @@ final class ExcludedCopyRemovalTest {
         cluster.stop(n1);
         Files.move(n1.files(), cluster.directory().resolve("volume"));
 
-        ReplicatedGroup restarted =
-                cluster.start(n1.nodeBuilder(cluster.group(n1, n2)).setFilter(NOT_COLD)).group();
+        ReplicatedGroup restarted = cluster.start(
+                        n1.nodeBuilder(cluster.group(n1, n2)).setFilter(NOT_COLD))
+                .group();
         await().atMost(BOUND).until(restarted::fullyCaughtUp);
 
         assertStays(n1, FILE);
