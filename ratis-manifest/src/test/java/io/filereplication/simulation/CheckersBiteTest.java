@@ -262,7 +262,11 @@ final class CheckersBiteTest {
                     BrokenFiles::doesNotSyncJournal,
                     "too much",
                     214),
-            new Bug("(store) forgets a directory too early", BrokenFiles::forgetsDirectoriesEarly, "too much"),
+            new Bug(
+                    "(store) forgets a directory too early",
+                    BrokenFiles::forgetsDirectoriesEarly,
+                    "before these names were durable",
+                    4),
             new Bug(
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,

@@ -69,6 +69,8 @@ final class Checks {
         /** Since when this life's manifest holds a path, in whatever version, as long as it is wanted here. */
         final Map<FilePath, Long> registered = new HashMap<>();
 
+        boolean hadUnreadableDirectory;
+
         SortedMap<FilePath, FileEntry> manifest = new TreeMap<>();
         /** The names in {@code kept/} whose last file came from a put or a fetch, and not from a link. */
         final Set<String> copies = new HashSet<>();
@@ -399,6 +401,20 @@ final class Checks {
                 violated(node, other + " and " + path + " share an inode");
                 return;
             }
+        }
+    }
+
+    /** The store could not list a published directory, and so may compact its journal without an fsync of it. */
+    void listFailed(SimulatedNode node) {
+        seen(node).hadUnreadableDirectory = true;
+    }
+
+    /** A newer journal has replaced the records from which a start could repeat the changes of names. */
+    void compacted(SimulatedNode node) {
+        List<String> undurable = node.disk().undurablePublishedNames();
+        if (counts.fails(Check.NAMES_ARE_DURABLE_AT_COMPACTION, !undurable.isEmpty())
+                && !counts.excuses(Excuse.DIRECTORY_WAS_UNREADABLE, seen(node).hadUnreadableDirectory)) {
+            violated(node, "the journal was compacted before these names were durable: " + undurable);
         }
     }
 

@@ -35,6 +35,8 @@ enum Excuse {
     JOURNAL_LACKS_FILE(Check.OWN_FILE_IS_NOT_FOREIGN),
     /** A start hashes nothing, and the disk has failed to record the file's new inode. */
     MOVED_TO_FAILING_DISK(Check.OWN_FILE_IS_NOT_FOREIGN),
+    /** A compaction skips a directory that it cannot read. */
+    DIRECTORY_WAS_UNREADABLE(Check.NAMES_ARE_DURABLE_AT_COMPACTION),
     /** Old files may make space for new ones. This excuse and the next four skip the check. */
     DISK_WAS_FULL(Check.CHANGE_APPEARS_AT_ONCE),
     /** If the disk rejects a name, the rest of that change comes later. */

@@ -220,7 +220,14 @@ final class SimulatedDisk implements Disk {
         if (PARTIAL.equals(directory + "/")) {
             node.world().promises().searchesGarbage(node);
         }
-        return read("list", directory, () -> disk.list(directory));
+        try {
+            return read("list", directory, () -> disk.list(directory));
+        } catch (StorageException e) {
+            if (!directory.startsWith(Names.OWN)) {
+                node.world().checks().listFailed(node);
+            }
+            throw e;
+        }
     }
 
     @Override
@@ -336,10 +343,16 @@ final class SimulatedDisk implements Disk {
                 node.world().checks().keptFileDeleted(node, name.substring(KEPT.length()), before);
             } else if (name.startsWith(PARTIAL)) {
                 node.partialDeleted(name.substring(PARTIAL.length()));
+            } else if (isGone && name.startsWith(JOURNAL) && hasSuccessor(name)) {
+                node.world().checks().compacted(node);
             }
             nameChanged(name);
             return isGone;
         });
+    }
+
+    private boolean hasSuccessor(String journal) {
+        return disk.inodeOrZero(JOURNAL + (Long.parseLong(journal.substring(JOURNAL.length())) + 1)) != 0;
     }
 
     @Override

@@ -554,6 +554,15 @@ public final class MemoryDisk implements Disk {
                 .toList();
     }
 
+    /** Returns the names outside {@code .filereplication} whose last change a power loss can undo. */
+    public synchronized List<String> undurablePublishedNames() {
+        return undurable.stream()
+                .flatMap(List::stream)
+                .map(Change::name)
+                .filter(name -> !name.startsWith(Names.OWN))
+                .toList();
+    }
+
     /** Returns the bytes of a file, or null if there is no such file. The caller must not change them. */
     public synchronized byte @Nullable [] bytes(String name) {
         Node node = names.get(name);
