@@ -106,7 +106,6 @@ class OperationsIT {
                 printf x | dd of=n1/files/reports/small conv=notrunc
                 if cmp reports/small n1/files/reports/small; then exit 1; fi
                 """, "same reports/small n1\n"));
-        around.put("Rolling upgrade", List.of("", "fr put reports/small reports/after --dir n1 --copies 3\n"));
         around.put("Stop a node for maintenance", List.of("", ""));
         around.put(
                 "Replace a node that lost its Raft directory",
