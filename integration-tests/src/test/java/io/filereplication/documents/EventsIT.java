@@ -3,6 +3,7 @@ package io.filereplication.documents;
 import static io.filereplication.cluster.TestCluster.TIMEOUT;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
@@ -11,6 +12,7 @@ import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.testing.FreePorts;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Map;
@@ -89,9 +91,42 @@ class EventsIT {
         assertThat(indexed).containsOnlyKeys(FilePath.of("a"));
     }
 
+    @Test
+    void dropsAFileWhoseNewVersionTheFilterExcludes() throws Exception {
+        String peers = settings.get("node.peers") + ", n2=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next();
+        Path home = Files.createDirectory(directory.resolve("n2"));
+        Files.copy(directory.resolve("secret"), home.resolve("secret"), StandardCopyOption.COPY_ATTRIBUTES);
+        try (FileReplicationNode writer = FileReplicationNode.newBuilder()
+                .configure(home, Map.of("node.peers", peers, "node.machine", "n2"))
+                .setCopies(1)
+                .build()) {
+            writer.start();
+            Map<FilePath, Sha256> indexed = new ConcurrentHashMap<>();
+            start(
+                    indexed,
+                    Map.of("node.peers", peers, "node.machine", "n1"),
+                    ".setFilter((path, attributes) -> attributes.asMap().isEmpty())");
+            writer.files().put(FilePath.of("a"), Files.writeString(directory.resolve("source"), "wanted"));
+            awaitCurrent(indexed);
+
+            writer.files()
+                    .put(
+                            FilePath.of("a"),
+                            Files.writeString(directory.resolve("source"), "excluded"),
+                            Attributes.of(Map.of("tier", "cold")));
+
+            Awaitility.await().atMost(TIMEOUT).until(indexed::isEmpty);
+        }
+    }
+
     private void start(Map<FilePath, Sha256> indexed) throws Exception {
+        start(indexed, settings, "");
+    }
+
+    private void start(Map<FilePath, Sha256> indexed, Map<String, String> settings, String moreCalls) throws Exception {
         Documents.Block block = ExistingProgram.snippet("class Indexer");
-        String text = block.text().replace("\"data\"", "\"" + directory + "\"");
+        String text =
+                block.text().replace("\"data\"", "\"" + directory + "\"").replace(".build()", moreCalls + ".build()");
         List<?> made = Snippets.run(
                 new Documents.Block(block.document(), block.heading(), block.line(), text),
                 Map.of("settings", settings, "indexed", indexed),

@@ -64,6 +64,7 @@ public final class InodeReserve {
     }
 
     /** Returns true if a new file or directory may be created. Usually needs no I/O. */
+    @SuppressWarnings("NonAtomicVolatileUpdate") // The lock guards each write.
     boolean admits() {
         if (checks > 0 && !isReleased) {
             locked(() -> {
