@@ -834,6 +834,45 @@ final class StoreTest {
         assertThat(store.distrust()).isNull();
     }
 
+    /** The puller hears of a change before the applied index advances, so its switch may record the index before it. */
+    @Test
+    void aLogThatLacksOnlyTheLastPublishedChangeIsDistrusted() throws Exception {
+        FileEntry entry = StoreFixture.entry("d/a", ONE, 7);
+        fixture.manifest.register(entry);
+        fixture.manifest.applyUpTo(6);
+        assertThat(StoreFixture.publish(store, entry, ONE).result()).isEqualTo(Result.PUBLISHED);
+        store.close();
+        disk = disk.kill();
+        fixture.manifest.clear();
+        fixture.manifest.applyUpTo(9);
+        store = fixture.open(disk);
+
+        store.logEndedAt(fixture.manifest.history(), 6);
+        store.opened();
+
+        assertThat(store.distrust()).contains("up to log entry 7, but the manifest ends at 6");
+    }
+
+    @Test
+    void aFileThatWasRegisteredAgainAfterARollbackIsNoSignOfAnotherOne() throws Exception {
+        pull("d/a", ONE, 7);
+        fixture.manifest.clear();
+        fixture.manifest.register(StoreFixture.entry("d/a", ONE, 6));
+        store.trust();
+        store.close();
+        disk = disk.kill();
+        fixture.manifest.applyUpTo(9);
+        store = fixture.open(disk);
+
+        store.logEndedAt(fixture.manifest.history(), 6);
+        store.opened();
+        assertThat(store.distrust()).isNull();
+
+        fixture.manifest.delete(A, 10);
+        store.opened();
+        assertThat(store.distrust()).as("at a later scan").isNull();
+    }
+
     /** The trash may use a tenth of the disk, here 4 MiB, so 3 MB of files fit and 4.3 MB do not. */
     @Test
     void reportsWhichFilesAcceptingANewManifestWouldRemoveAndWhetherTheyFitInTheTrash() throws Exception {
