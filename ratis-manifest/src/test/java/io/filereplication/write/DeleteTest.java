@@ -66,8 +66,8 @@ final class DeleteTest {
         return deleted;
     }
 
-    @Test
-    void aChangeWhoseDeletesWaitInALargeBacklogReturnsAfterAtMostFiveSeconds() {
+    /** Leaves 21,000 paths in changes whose files never arrive. */
+    private void buildUpBacklog() {
         node.startPulling();
         node.puller.pause();
         for (String directory : List.of("a/", "b/", "c/")) {
@@ -77,13 +77,38 @@ final class DeleteTest {
                     .toList();
             node.log.write(OTHER, new Change(node.log.leader.round(), List.of(), missing, ByteString.EMPTY));
         }
+    }
 
-        CompletableFuture<Boolean> single = node.files.deleteAsync(FilePath.of("a/0"));
-        CompletableFuture<?> several = node.files
+    private CompletableFuture<?> deleteTwoPathsOfTheBacklog() {
+        return node.files
                 .change()
                 .delete(FilePath.of("a/1"))
                 .delete(FilePath.of("a/2"))
                 .commitAsync();
+    }
+
+    @Test
+    void aCloseEndsTheWaitForTheBacklog() {
+        buildUpBacklog();
+        CompletableFuture<?> several = deleteTwoPathsOfTheBacklog();
+        node.time.runReady();
+        assertThat(several).isNotDone();
+
+        node.files.close();
+
+        assertThat(several)
+                .failsWithin(Duration.ZERO)
+                .withThrowableThat()
+                .havingCause()
+                .withMessageContaining("is in the log");
+    }
+
+    @Test
+    void aChangeWhoseDeletesWaitInALargeBacklogReturnsAfterAtMostFiveSeconds() {
+        buildUpBacklog();
+
+        CompletableFuture<Boolean> single = node.files.deleteAsync(FilePath.of("a/0"));
+        CompletableFuture<?> several = deleteTwoPathsOfTheBacklog();
         node.time.runReady();
         assertThat(single).isCompleted();
         assertThat(node.files.get(FilePath.of("a/1"))).isNull();
