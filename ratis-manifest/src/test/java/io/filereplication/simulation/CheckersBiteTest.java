@@ -95,7 +95,7 @@ final class CheckersBiteTest {
                     "(members) a member that has returned is replaced",
                     BrokenMembership::checksSilenceOnce,
                     "although it has returned",
-                    49),
+                    57),
             new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 21),
             new Bug(
                     "an older version's bytes are continued with a newer one's",
@@ -111,7 +111,7 @@ final class CheckersBiteTest {
                     "publishing does not look at the manifest again",
                     BrokenManifest::doesNotHearOfDeletes,
                     "it came back",
-                    22),
+                    25),
             new Bug(
                     "a late delete removes what is registered anew",
                     BrokenManifest::deletesByPath,
@@ -133,7 +133,7 @@ final class CheckersBiteTest {
                     "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
                     "but lacks",
-                    37),
+                    57),
             new Bug(
                     "(views) a view links a file that is not registered yet",
                     BrokenViews::linksWhateverThePathHas,
@@ -153,7 +153,7 @@ final class CheckersBiteTest {
                     "a copy that was found to be bad is only busy",
                     BrokenFiles::isBusyWithBadCopies,
                     "peers are told to ask again",
-                    28),
+                    31),
             new Bug(
                     "(changes) the manifest shows a change before the puller has heard of it",
                     BrokenManifest::actsBeforeItHears,
@@ -187,7 +187,7 @@ final class CheckersBiteTest {
                     "(operating) a node whose log has failed serves nothing",
                     BrokenOperations::stopsServingWhenTheLogFails,
                     "whose log has failed",
-                    41),
+                    95),
             new Bug(
                     "(application) the node waits while a callback runs",
                     BrokenOperations::waitsForTheApplication,
@@ -197,7 +197,7 @@ final class CheckersBiteTest {
                     "(application) a file is published without an event",
                     BrokenFiles::publishesSilently,
                     "the last event of",
-                    36),
+                    37),
             new Bug(
                     "(operating) a bandwidth limit is ignored",
                     BrokenOperations::ignoresLimits,
@@ -217,7 +217,7 @@ final class CheckersBiteTest {
                     "(operating) an own file stays for ever that others have replaced by an unwanted one",
                     BrokenOperations::keepsWhatIsLeftBehind,
                     "still shows an older version",
-                    16),
+                    17),
             new Bug(
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
@@ -261,7 +261,7 @@ final class CheckersBiteTest {
                     "(store) names change before the journal is durable",
                     BrokenFiles::doesNotSyncJournal,
                     "too much",
-                    214),
+                    238),
             new Bug(
                     "(store) forgets a directory too early",
                     BrokenFiles::forgetsDirectoriesEarly,
