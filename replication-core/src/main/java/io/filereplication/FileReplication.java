@@ -427,7 +427,8 @@ public interface FileReplication {
      *
      * <p>Blocks until each member has finished or has been silent for 5 s. Millions of files take minutes. Without a
      * quorum, the members free what they can, and no result is complete. After an interrupt, members may still begin
-     * for 5 s.
+     * for 5 s. Each member also rewrites its journal, which takes longer with more files, and delays its puts
+     * meanwhile.
      *
      * @param path a file or a directory; with a '/' at its end, only a directory. {@code shop} never includes
      *     {@code shop-archive/}

@@ -94,8 +94,8 @@ public final class FileReplicationServer implements AutoCloseable {
     /**
      * Deletes the files of a group that you have removed from this server: the storage root with its trash and its
      * unregistered files, and the log and the markers of the file group. The secret and the other groups stay. <b>The
-     * call also empties a volume that is mounted below the storage root.</b> Does nothing if the group has no files
-     * here. After a failure or a crash, repeat the call.
+     * call also empties a volume that is mounted below the storage root,</b> and then fails until you have unmounted
+     * it. Does nothing if the group has no files here. After a failure or a crash, repeat the call.
      *
      * <p>The files of a group that has moved are deleted only after its present members have had all of them. The
      * server stores that proof when it gets it, and then needs no other server, unless the group returns or recalls it.

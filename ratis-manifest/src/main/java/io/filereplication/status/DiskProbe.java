@@ -207,8 +207,8 @@ public final class DiskProbe {
                     + " has run out of inodes, so this node accepts no new file: delete some files"));
         }
         String sentence = "The storage root " + root + " is not the one that this node had before. If its volume is"
-                + " not mounted, stop the node and mount it. Otherwise accept this root (" + Hints.ACCEPT_MANIFEST
-                + ")";
+                + " not mounted, save this node's files, stop the node and mount the volume. Otherwise accept"
+                + " this root (" + Hints.ACCEPT_MANIFEST + ")";
         return toAccept == null ? Optional.empty() : Optional.of(Code.ROOT_REPLACED.problem(sentence));
     }
 }

@@ -124,7 +124,7 @@ final class Publisher {
 
     private Changed inOneSwitch(List<FileEntry> entries, List<FilePath> removed, Step step) {
         List<Publishing> files = new ArrayList<>(entries.size());
-        List<PublishedFile> lost = null;
+        List<PublishedFile> vacated = null;
         try {
             entries.forEach(entry -> files.add(new Publishing(entry)));
             for (Publishing file : files) {
@@ -137,7 +137,7 @@ final class Publisher {
             try {
                 journal.begin(entries.stream().map(FileEntry::path).toList());
                 journal.begin(removed);
-                lost = step.change(files);
+                vacated = step.change(files);
             } finally {
                 journal.end();
                 switching.unlock();
@@ -160,7 +160,7 @@ final class Publisher {
                 LOG.debug("No space could be freed for a switch", e);
             }
         }
-        return new Changed(outcomes, lost == null ? List.of() : lost, lost != null);
+        return new Changed(outcomes, vacated == null ? List.of() : vacated, vacated != null);
     }
 
     /** Selects the files that are still registered and can be published now. */

@@ -392,12 +392,12 @@ final class Switch {
             revokeUnlessAllKept();
         }
         changeNames(isIndivisible);
-        List<PublishedFile> lost = new ArrayList<>();
+        List<PublishedFile> vacated = new ArrayList<>();
         for (FilePath path : taken) {
             PublishedFile file = journal.get(path);
             boolean stays = old.containsKey(path.value()) && old.get(path.value()).stays;
             if (file != null && !stays) {
-                lost.add(file);
+                vacated.add(file);
             }
         }
         // Mark possibly corrupt files in the same update that publishes them, because readers take no lock and would
@@ -407,7 +407,7 @@ final class Switch {
                 .toList();
         journal.apply(JournalRecord.ofSwitch(nowMillis, appliedIndex, published, record.taken()));
         doubtFailures();
-        return lost;
+        return vacated;
     }
 
     /**
@@ -459,10 +459,10 @@ final class Switch {
     }
 
     /**
-     * Returns the files that this switch has published, replaced and removed. {@code lost} is the result of
+     * Returns the files that this switch has published, replaced and removed. {@code vacated} is the result of
      * {@link #run}.
      */
-    Switched effect(List<PublishedFile> lost) {
+    Switched effect(List<PublishedFile> vacated) {
         List<FileEntry> published = new ArrayList<>();
         Map<FilePath, FileEntry> replaced = new HashMap<>();
         for (Given file : given) {
@@ -474,7 +474,7 @@ final class Switch {
             }
         }
         return new Switched(
-                published, replaced, lost.stream().map(PublishedFile::entry).toList());
+                published, replaced, vacated.stream().map(PublishedFile::entry).toList());
     }
 
     /** The reason why the old file at the path could not be removed, or null. */
