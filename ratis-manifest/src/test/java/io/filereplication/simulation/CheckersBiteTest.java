@@ -96,6 +96,15 @@ final class CheckersBiteTest {
                     BrokenMembership::checksSilenceOnce,
                     "although it has returned",
                     57),
+            new Bug(
+                    "(members) the copies below a mount point count for a removal",
+                    BrokenMembership::hidesItsUnconfirmedRoot,
+                    LOSS,
+                    2),
+            new Bug(
+                    "(members) a denial from an unconfirmed root is taken for a sure one",
+                    BrokenMembership::forgetsUnconfirmedDenials,
+                    "it has every file"),
             new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 21),
             new Bug(
                     "an older version's bytes are continued with a newer one's",
