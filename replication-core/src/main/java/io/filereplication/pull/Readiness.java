@@ -1,8 +1,10 @@
 package io.filereplication.pull;
 
+import io.filereplication.FileEntry;
 import io.filereplication.Lsn;
 import io.filereplication.ManifestView;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Queue;
@@ -260,8 +262,11 @@ final class Readiness {
     }
 
     /** Records that the files of a change will be published one by one. */
-    void changeGivenUp() {
-        mixedUpTo = manifest.appliedIndex();
+    void changeGivenUp(List<FileEntry> files) {
+        mixedUpTo = Math.max(mixedUpTo, manifest.appliedIndex());
+        for (FileEntry file : files) { // they may belong to the log entry that is still being applied
+            mixedUpTo = Math.max(mixedUpTo, file.contentLsn().index());
+        }
         removesInParts = true;
     }
 

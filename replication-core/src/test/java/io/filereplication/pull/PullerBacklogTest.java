@@ -158,4 +158,22 @@ class PullerBacklogTest {
         assertThat(node.puller.showsWholeChanges()).isFalse();
         assertThat(node.puller.parts.changes().size()).isLessThan(CHANGE_PATHS);
     }
+
+    @Test
+    void aChangeThatIsGivenUpWithinItsOwnLogEntryDoesNotCountAsWhole() {
+        List<FileEntry> old = publishOldFiles();
+        node.puller.pause();
+        deleteFasterThanTheDisk(old.subList(0, 3));
+        List<String> many =
+                IntStream.range(0, 4 * CHANGE_PATHS).mapToObj(i -> "new/" + i).toList();
+        List<FileEntry> first = new ArrayList<>();
+        var unused = node.manifest.show(many, ROWS, A, List.of(), first);
+        Runnable second = node.manifest.show(List.of("x", "y"), ROWS, A, List.of(), new ArrayList<>());
+
+        node.puller.changed(first.get(0).lsn(), first, List.of());
+        second.run();
+        node.advance(SETTLED);
+
+        assertThat(node.puller.showsWholeChanges()).isFalse();
+    }
 }
