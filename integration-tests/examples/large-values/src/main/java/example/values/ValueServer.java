@@ -11,6 +11,7 @@ import io.filereplication.plugin.FileReplicationServer;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.io.OutputStream;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
@@ -67,7 +68,8 @@ public final class ValueServer {
         // HttpServer disconnects a client that needs more seconds than these to send a request or to get the response.
         System.getProperties().putIfAbsent("sun.net.httpserver.maxReqTime", "600");
         System.getProperties().putIfAbsent("sun.net.httpserver.maxRspTime", "600");
-        HttpServer http = HttpServer.create(new InetSocketAddress("127.0.0.1", Integer.parseInt(args[2])), 0);
+        HttpServer http = HttpServer.create(
+                new InetSocketAddress(InetAddress.getLoopbackAddress(), Integer.parseInt(args[2])), 0);
         List<RaftPeer> peers = Arrays.stream(args, 4, args.length)
                 .map(peer -> peer.split("=", 2))
                 .map(peer ->
