@@ -30,7 +30,8 @@ public final class ConfigurationFileFix {
      * Writes the file if it is missing, empty or older than the applied configuration, and then returns true. Blocks.
      */
     public static boolean restore(RaftServer.Division division) throws IOException {
-        if (!lacksAppliedConfiguration(division)) {
+        // A leader that closes its log may hold the lock of the group for ever: see CacheEvictionFix.
+        if (!lacksAppliedConfiguration(division) || !division.getRaftLog().isOpened()) {
             return false;
         }
         // A follower adopts a configuration under this lock, so it applies no newer one meanwhile.

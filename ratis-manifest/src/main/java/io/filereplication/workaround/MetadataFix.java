@@ -126,6 +126,8 @@ public final class MetadataFix {
             try {
                 RaftServer.Division division = server.getDivision(group);
                 if (isOpen(division)) {
+                    // Ends a deadlock that would keep the lock of the group from the repairs.
+                    CacheEvictionFix.prepareClose(division);
                     restoreEmptiedConfiguration(division);
                     if (isEmptied(fileOf(division))) {
                         repair(division);

@@ -9,15 +9,24 @@ import io.filereplication.Problem.Code;
 import io.filereplication.disk.Trees;
 import java.io.IOException;
 import java.io.RandomAccessFile;
+import java.lang.reflect.Field;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.FutureTask;
+import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.TransferLeadershipRequest;
 import org.apache.ratis.server.DivisionInfo;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.raftlog.segmented.SegmentedRaftLog;
+import org.apache.ratis.util.AutoCloseableLock;
+import org.apache.ratis.util.AwaitToRun;
+import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -41,6 +50,8 @@ class FailedTermWriteTest {
     void start() throws Exception {
         RaftProperties properties = member.properties();
         properties.set("raft.server.leaderelection.leader.step-down.wait-time", "1s");
+        // The eviction thread then always takes the lock of the log.
+        RaftServerConfigKeys.Log.setSegmentCacheSizeMax(properties, SizeInBytes.valueOf(1));
         FileReplicationServer server =
                 cluster.start(member.builder(cluster.group(member)).setProperties(properties));
         cluster.put(server, "a");
@@ -146,6 +157,56 @@ class FailedTermWriteTest {
         cluster.stop(member);
 
         assertThat(metadata(application)).isNotEmptyFile();
+    }
+
+    /** The full disk that fails a leader's log may also have emptied a file, whose repair needs the group's lock. */
+    @Test
+    void aLeaderThatIsStuckInClosingItsLogBlocksNeitherOtherGroupsNorTheClose() throws Exception {
+        RaftServer.Division division = cluster.server(member).server().getDivision(application);
+        FutureTask<Void> append = new FutureTask<>(() -> {
+            closeLogDuringAnEviction(division);
+            return null;
+        });
+        Thread leader = new Thread(append);
+        leader.start();
+        try {
+            await().atMost(TIMEOUT)
+                    .until(() -> !division.getRaftLog().isOpened() && leader.getState() == Thread.State.WAITING);
+
+            Files.write(metadata(application).resolveSibling("raft-meta.conf"), new byte[0]);
+            Files.write(metadata(files), new byte[0]);
+            await().atMost(TIMEOUT)
+                    .untilAsserted(() -> assertThat(metadata(files)).isNotEmptyFile());
+
+            Files.write(metadata(application), new byte[0]);
+            cluster.stop(member);
+            assertThat(append).succeedsWithin(TIMEOUT);
+            assertThat(metadata(application)).isNotEmptyFile();
+        } finally {
+            leader.interrupt();
+        }
+    }
+
+    /** Deadlocks with the locks that a leader holds if the write of an entry fails before its append has returned. */
+    private static void closeLogDuringAnEviction(RaftServer.Division division) throws Exception {
+        var log = (SegmentedRaftLog) division.getRaftLog();
+        Field field = SegmentedRaftLog.class.getDeclaredField("cacheEviction");
+        field.setAccessible(true);
+        var eviction = (AwaitToRun) field.get(log);
+        synchronized (division) {
+            try (AutoCloseableLock unused = log.writeLock()) {
+                eviction.signal();
+                await().atMost(TIMEOUT).until(() -> isEvicting(eviction.toString()));
+                log.close();
+            }
+        }
+    }
+
+    private static boolean isEvicting(String threadName) {
+        return Thread.getAllStackTraces().entrySet().stream()
+                .filter(thread -> thread.getKey().getName().equals(threadName))
+                .flatMap(thread -> Stream.of(thread.getValue()))
+                .anyMatch(frame -> frame.getMethodName().equals("checkAndEvictCache"));
     }
 
     /** After a purge and a restart, the group would otherwise have the members of its first start. */
