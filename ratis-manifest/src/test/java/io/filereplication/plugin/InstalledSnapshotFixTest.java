@@ -4,11 +4,13 @@ import static io.filereplication.plugin.EmbeddedMember.newPeer;
 import static io.filereplication.plugin.LocalCluster.addGroup;
 import static io.filereplication.plugin.LocalCluster.deleteGroup;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.workaround.InstalledSnapshotFix;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.List;
@@ -116,6 +118,26 @@ class InstalledSnapshotFixTest {
         await().atMost(Duration.ofSeconds(60)).until(() -> words(server).equals(List.of("kept 1", "kept 2")));
     }
 
+    /** A failed log would remove the entries only from its memory, and have them again after a restart. */
+    @Test
+    void aFailedLogIsNotTruncatedForASnapshot() throws Exception {
+        RaftServer server = start(n1, true);
+        LogEntryProto last = word(FIRST_TERM, 2, "lost 2");
+        LogEntryProto first = configuration(FIRST_TERM, 0, peers);
+        assertThat(append(server, FIRST_TERM, null, first, word(FIRST_TERM, 1, "lost 1"), last))
+                .isEqualTo(AppendResult.SUCCESS);
+        // A new term begins a new segment.
+        Path segment = n1.raft().resolve(group.getUuid() + "/current/log_inprogress_3");
+        Files.createSymbolicLink(segment, cluster.directory().resolve("missing/segment"));
+        assertThatThrownBy(() -> append(server, FIRST_TERM + 1, last, word(FIRST_TERM + 1, 3, "lost 3")))
+                .isInstanceOf(ExecutionException.class);
+
+        assertThat(install(server, word(SECOND_TERM, 1, "kept 1"), "kept 1")).isNull();
+
+        assertThat(server.getDivision(group).getRaftLog().contains(TermIndex.valueOf(last)))
+                .isTrue();
+    }
+
     /** Ratis never completes the truncation of a log that it has closed before. */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
@@ -206,7 +228,7 @@ class InstalledSnapshotFixTest {
         AppendEntriesRequestProto.Builder request = AppendEntriesRequestProto.newBuilder()
                 .setServerRequest(request(to, term))
                 .setLeaderTerm(term)
-                .setLeaderCommit(term == FIRST_TERM ? -1 : entries[entries.length - 1].getIndex())
+                .setLeaderCommit(term < SECOND_TERM ? -1 : entries[entries.length - 1].getIndex())
                 .addAllEntries(List.of(entries));
         if (previous != null) {
             request.setPreviousLog(TermIndex.valueOf(previous).toProto());
