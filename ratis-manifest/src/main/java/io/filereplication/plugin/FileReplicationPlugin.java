@@ -32,9 +32,11 @@ import io.filereplication.snapshot.SnapshotDownload;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.time.BandwidthLimits;
+import io.filereplication.time.Timeouts;
 import io.filereplication.tls.SecretTls;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.workaround.AppendEntriesFix;
+import io.filereplication.workaround.FailedSnapshotFix;
 import io.filereplication.workaround.InstallSettingMismatch;
 import io.filereplication.workaround.InstalledSnapshotFix;
 import io.filereplication.workaround.LeavingLeaderFix;
@@ -706,6 +708,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
             // Nearest to Ratis, because other interceptors read the configuration that this one removes.
             interceptors.add(
                     new SnapshotConfigurationFix(group -> groups.find(group) == null ? null : local.division(group)));
+            // Delays only Ratis's own errors, and not the rejections of the interceptors below.
+            interceptors.add(new FailedSnapshotFix(Timeouts.after(SnapshotGate.replyPause(shared.properties))));
             interceptors.add(new AppendEntriesFix(local::get));
             interceptors.add(new StaleMatchIndexFix(group -> {
                 Participation participation = groups.participation(group);
