@@ -18,7 +18,6 @@ import java.net.InetSocketAddress;
 import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.List;
@@ -37,7 +36,7 @@ import software.amazon.awssdk.services.s3.S3Client;
 /** Runs the recipe "Expire old files" of docs/files.md. */
 @Tag("slow")
 class ExpiryIT {
-    private static final Instant OLD = Instant.now().minus(Duration.ofDays(31));
+    private static final Instant OLD = Instant.parse("2020-01-01T00:00:00Z");
     private static final String CUTOFF = "Instant.now().minus(Duration.ofDays(30))";
     private static final String S3_SECRET = "0123456789abcdefghij";
 
