@@ -85,10 +85,6 @@ class RollingUpgradeIT {
         commands.start(successor, "--join", "--peer", commands.peer(successor), "--peer", commands.peer(holder));
         commands.await(
                 successor + " is a member", () -> commands.members(holder).contains(successor));
-        if (holder.startsWith("old")) {
-            // A holder of 1.1.0 reports that it has the file until its next scan. The command fails for that file.
-            commands.on(holder, "catch-up", "--wait", "1s");
-        }
 
         commands.expectDeath(holder); // A removed node may end by itself.
         commands.on(successor, "member", "remove", holder, "--wait", "2m").succeeds();
