@@ -216,7 +216,8 @@ final class DiskTrial {
         purge(running());
         long index = leader().files().manifest().appliedIndex();
         start(behind);
-        failDisks(behind);
+        List<DiskMember> failing = chooseDisks(behind);
+        fault.begin(behind.directory());
         // Beside an application, Ratis transfers the snapshot to this directory, and its failure is in no status.
         Path received = behind.raftDirectory().resolve(fileGroup.getUuid() + "/tmp");
         waitUntil(
@@ -224,6 +225,10 @@ final class DiskTrial {
                 () -> behind.files().manifest().appliedIndex() >= index
                         || (wanted.kind() == Kind.APPLICATION && Files.exists(received))
                         || problems(behind).stream().anyMatch(problem -> problem.code() != Problem.Code.NO_LEADER));
+        // The other disks fail only now, because a leader whose log has failed sends no snapshot.
+        for (DiskMember other : failing.subList(1, failing.size())) {
+            fault.begin(other.directory());
+        }
     }
 
     /** Ratis replies when it has written a snapshot, and purges the log in the background. */
@@ -235,8 +240,16 @@ final class DiskTrial {
     }
 
     private List<DiskMember> failDisks(DiskMember first) throws IOException {
+        List<DiskMember> failing = chooseDisks(first);
+        for (DiskMember member : failing) {
+            fault.begin(member.directory());
+        }
+        return failing;
+    }
+
+    private List<DiskMember> chooseDisks(DiskMember first) {
         DiskMember leader = leader();
-        List<DiskMember> failing = members().stream()
+        return members().stream()
                 .sorted(Comparator.comparing(member -> member.equals(first) ? 0 : member.equals(leader) ? 1 : 2))
                 .limit(
                         switch (wanted.disks()) {
@@ -245,10 +258,6 @@ final class DiskTrial {
                             case ALL -> members().size();
                         })
                 .toList();
-        for (DiskMember member : failing) {
-            fault.begin(member.directory());
-        }
-        return failing;
     }
 
     // The members.
