@@ -37,10 +37,8 @@ final class PendingCalls {
         return aborts.size();
     }
 
-    /** Begins with the newest call, so that a call that consists of others sees their results. */
     void abort(ChangeRefusedException why) {
         List<Consumer<ChangeRefusedException>> all = new ArrayList<>(aborts.values());
-        Collections.reverse(all);
         all.forEach(abort -> abort.accept(why));
     }
 

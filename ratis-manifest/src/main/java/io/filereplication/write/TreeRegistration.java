@@ -57,8 +57,10 @@ final class TreeRegistration implements PutStore.Found {
     private long registered;
     private long skipped;
     private long failed;
-    /** The changes that were begun, except those that are known to have had no effect. */
-    private long possiblyMade;
+    /** The changes that were begun, and have no result yet. */
+    private long unfinished;
+    /** True once a change has succeeded, or has ended with an unknown outcome. */
+    private boolean mayHaveEffect;
 
     private @Nullable ChangeRefusedException refusal;
 
@@ -86,31 +88,54 @@ final class TreeRegistration implements PutStore.Found {
             if (refusal != null) {
                 return CompletableFuture.failedFuture(refusal);
             }
-            possiblyMade++;
+            unfinished++;
         }
-        var unused = change.result().whenComplete((entries, failure) -> ended(failure));
-        return change.submit(null).thenApply(entries -> entries.get(0));
+        CompletableFuture<List<FileEntry>> result = change.result();
+        var unused = result.whenComplete((entries, failure) -> ended(failure));
+        try {
+            var unusedToo = change.submit(null);
+        } catch (RuntimeException | Error e) {
+            result.completeExceptionally(e); // an abort waits for this result
+            throw e;
+        }
+        return result.thenApply(entries -> entries.get(0));
     }
 
-    private synchronized void ended(@Nullable Throwable failure) {
-        if (failure != null && !(failure instanceof OutcomeUnknownException)) {
-            possiblyMade--;
+    private void ended(@Nullable Throwable failure) {
+        synchronized (this) {
+            unfinished--;
+            mayHaveEffect |= failure == null || failure instanceof OutcomeUnknownException;
         }
+        reportAbort();
     }
 
-    /** Fails the registration: with {@code why} if it has had no effect, and otherwise with an unknown outcome. */
+    /**
+     * Fails the registration: with {@code why} if it has had no effect, and otherwise with an unknown outcome. Only a
+     * change knows if it was sent, so this may take until the same refusal has ended the changes, on any thread.
+     */
     void abort(ChangeRefusedException why) {
-        boolean hasNoEffect;
         synchronized (this) {
             refusal = why;
-            hasNoEffect = possiblyMade == 0;
         }
+        reportAbort();
+    }
+
+    private void reportAbort() {
+        ChangeRefusedException why;
+        boolean isPartial;
+        synchronized (this) {
+            why = refusal;
+            isPartial = mayHaveEffect;
+            if (why == null || (unfinished > 0 && !isPartial)) {
+                return;
+            }
+        }
+        done.completeExceptionally(isPartial ? partlyRegistered(why) : why);
+    }
+
+    private static OutcomeUnknownException partlyRegistered(ChangeRefusedException why) {
         String partial = "a part of the tree may be registered. " + why.getMessage();
-        done.completeExceptionally(
-                hasNoEffect
-                        ? why
-                        : new OutcomeUnknownException(
-                                partial, CompletableFuture.failedFuture(Writer.undecidable(partial))));
+        return new OutcomeUnknownException(partial, CompletableFuture.failedFuture(Writer.undecidable(partial)));
     }
 
     /** Adds a file before {@link #begin}. */
@@ -175,7 +200,7 @@ final class TreeRegistration implements PutStore.Found {
     /** Returns the next files that are not registered yet. Empty if there are none. */
     private synchronized List<FilePath> take() {
         List<FilePath> batch = List.of();
-        while (batch.isEmpty() && !batches.isEmpty() && !done.isDone()) {
+        while (batch.isEmpty() && !batches.isEmpty() && !isStopped()) {
             List<FilePath> all = batches.remove();
             batch = all.stream().filter(path -> manifest.get(path) == null).toList();
             skipped += all.size() - batch.size();
@@ -183,16 +208,21 @@ final class TreeRegistration implements PutStore.Found {
         return batch;
     }
 
+    /** Returns true if no summary will be reported, because the registration was aborted, cancelled or has failed. */
+    private synchronized boolean isStopped() {
+        return refusal != null || done.isDone();
+    }
+
     private void end() {
         TreeResult summary;
         synchronized (this) {
-            if (running == 1 && !batches.isEmpty() && !done.isDone()) {
+            if (running == 1 && !batches.isEmpty() && !isStopped()) {
                 // Another batch has requeued files after this one found the queue empty.
                 scheduler.executeSoon(this::next);
                 return;
             }
             running--;
-            if (running > 0) {
+            if (running > 0 || isStopped()) {
                 return;
             }
             summary = new TreeResult(registered, skipped, failed, failures);

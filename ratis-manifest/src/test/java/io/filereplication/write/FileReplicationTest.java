@@ -743,6 +743,56 @@ final class FileReplicationTest {
     }
 
     @Test
+    void aTreeThatWasNeverSentSaysSoEvenIfItHearsOfTheCloseBeforeItsFiles() {
+        CompletableFuture<TreeResult> done = queueTreeThatHearsOfTheCloseFirst();
+
+        node.files.close();
+
+        assertRejected(done, Reason.CLOSED, "closed");
+    }
+
+    @Test
+    void aTreeThatWasSentHasAnUnknownOutcomeEvenIfItHearsOfTheCloseBeforeItsFiles() {
+        CompletableFuture<TreeResult> done = queueTreeThatHearsOfTheCloseFirst();
+        node.log.hasLeader = true;
+        node.log.otherwise = Fate.DELAYED;
+        node.time.advance(Duration.ofSeconds(1));
+
+        node.files.close();
+
+        assertThat(failure(done))
+                .isInstanceOf(OutcomeUnknownException.class)
+                .hasMessageContaining("a part of the tree may be registered");
+        node.log.deliver();
+        assertThat(node.log.leader.get(FilePath.of("tree/0"))).isNotNull();
+    }
+
+    /** The callback stands for a thread that aborts the calls while another still delivers the writer's results. */
+    private CompletableFuture<TreeResult> queueTreeThatHearsOfTheCloseFirst() {
+        placeTree(3);
+        node.log.hasLeader = false;
+        var unused = node.writer.awaitCurrent().whenComplete((current, failure) -> node.files.abortCalls());
+        CompletableFuture<TreeResult> done = node.files.registerTreeAsync("tree/", Attributes.NONE);
+        node.time.advance(Duration.ofSeconds(1));
+        assertThat(node.writer.pendingOperations()).isEqualTo(4);
+        return done;
+    }
+
+    @Test
+    void aTreeThatHasRegisteredAFileNeverSaysThatItHadNoEffect() {
+        node.startPulling();
+        placeTree(2 * OneNodesFiles.MAX_PUTS);
+        node.log.meanwhile = () -> node.log.hasLeader = false;
+        CompletableFuture<TreeResult> done = node.files.registerTreeAsync("tree/", Attributes.NONE);
+        node.time.advance(Duration.ofSeconds(1));
+        assertThat(node.files.list("tree/", null, 1)).isNotEmpty();
+
+        node.files.close();
+
+        assertThat(failure(done)).isInstanceOf(OutcomeUnknownException.class);
+    }
+
+    @Test
     void registeringATreeContinuesAfterTheSchedulerWasFull() {
         List<CompletableFuture<FileEntry>> asked = new ArrayList<>();
         TreeRegistration tree = new TreeRegistration(node.time, node.log.manifest, (self, paths) -> {
