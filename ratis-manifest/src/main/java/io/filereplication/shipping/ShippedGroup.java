@@ -232,6 +232,12 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
         now.retention().onLoaded();
     }
 
+    /** See {@link LogRetention#lastApplied}. Any thread may ask, also before {@link #open} and after the removal. */
+    TermIndex lastApplied() {
+        Opened now = opened;
+        return now == null ? own.getLastAppliedTermIndex() : now.retention().lastApplied();
+    }
+
     LogRetention retention() {
         return opened().retention();
     }

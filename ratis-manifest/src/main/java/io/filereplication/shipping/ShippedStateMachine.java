@@ -177,9 +177,7 @@ public final class ShippedStateMachine
 
     @Override
     public TermIndex getLastAppliedTermIndex() {
-        return events == null
-                ? own.getLastAppliedTermIndex()
-                : shipped.retention().lastApplied();
+        return shipped.lastApplied();
     }
 
     @Override

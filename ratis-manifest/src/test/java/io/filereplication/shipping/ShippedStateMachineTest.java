@@ -1052,6 +1052,18 @@ class ShippedStateMachineTest {
         assertThat(tmpDir).isEmptyDirectory();
     }
 
+    /** Periodic checks, metrics and the application may still hold the group while Ratis removes it. */
+    @Test
+    void aRemovedGroupStillTellsItsPosition() throws Exception {
+        install(20);
+
+        machine.close();
+        machine.event().notifyGroupRemove();
+
+        assertThat(machine.getLastAppliedTermIndex().getIndex()).isEqualTo(20);
+        assertThat(machine.getLatestSnapshot().getIndex()).isEqualTo(20);
+    }
+
     /** A rename cannot cross file systems, and copies would fill the disk of the Raft log. */
     @Test
     void theStoreIsOnTheFileSystemOfTheSnapshots() throws Exception {
