@@ -18,10 +18,10 @@ import org.jspecify.annotations.Nullable;
  */
 final class LogRetention {
     /**
-     * Ratis's {@code shouldTakeSnapshot} is the fifth frame, or a later one if the application wraps the plugin's state
+     * Ratis's {@code shouldTakeSnapshot} is the sixth frame, or a later one if the application wraps the plugin's state
      * machine.
      */
-    private static final int MAX_FRAMES = 10;
+    private static final int MAX_FRAMES = 11;
 
     private final StateMachine own;
     private final SnapshotPublisher publisher;
