@@ -96,6 +96,7 @@ public final class DiskProbe {
             }
             lacksInodes = !probeInodes.test(writes);
             id = keep(own, id, UUID.randomUUID().toString(), writes);
+            division = running.get(); // Ratis may have begun to delete the group's directory during those writes
             if (division != null && division.getRaftLog().getFlushIndex() >= 0) {
                 directory = directoryOf(division);
                 health.probing(directory);

@@ -30,20 +30,28 @@ public final class ConfigurationFileFix {
      * Writes the file if it is missing, empty or older than the applied configuration, and then returns true. Blocks.
      */
     public static boolean restore(RaftServer.Division division) throws IOException {
+        RaftLog log = division.getRaftLog();
         // A leader that closes its log may hold the lock of the group for ever: see CacheEvictionFix.
-        if (!lacksAppliedConfiguration(division) || !division.getRaftLog().isOpened()) {
+        if (!lacksAppliedConfiguration(division) || !log.isOpened()) {
             return false;
         }
         // A follower adopts a configuration under this lock, so it applies no newer one meanwhile.
         synchronized (division) {
             RaftConfiguration configuration = division.getRaftConf();
-            RaftLog log = division.getRaftLog();
-            if (!log.isOpened() || !lacksAppliedConfiguration(division)) {
+            if (!lacksAppliedConfiguration(division)) {
                 return false;
             }
             long index = configuration.getLogEntryIndex();
+            LogEntryProto entry;
+            try {
+                entry = log.get(index);
+            } catch (IllegalStateException | IllegalArgumentException e) {
+                if (log.isOpened()) {
+                    throw e;
+                }
+                return false; // Ratis closes a group without this lock
+            }
             // The entry may be purged already, or may have come with a snapshot.
-            LogEntryProto entry = log.get(index);
             if (entry == null || !entry.hasConfigurationEntry()) {
                 entry = LogProtoUtils.toLogEntryProto(configuration, null, index);
             }
@@ -54,6 +62,9 @@ public final class ConfigurationFileFix {
     }
 
     private static boolean lacksAppliedConfiguration(RaftServer.Division division) throws IOException {
+        if (!division.getRaftLog().isOpened()) {
+            return false; // the application's state machine is closed too
+        }
         long index = division.getRaftConf().getLogEntryIndex();
         TermIndex applied = division.getStateMachine().getLastAppliedTermIndex();
         return applied != null && index <= applied.getIndex() && storedIndex(fileOf(division)) < index;

@@ -15,6 +15,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
 import org.apache.ratis.server.RaftServer;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -120,6 +121,21 @@ final class DiskProbeTest {
         probe.probe();
 
         assertThat(probe.isRootConfirmed()).isFalse();
+    }
+
+    /** A new file would keep Ratis from deleting the directory, which the next start would then open as a group. */
+    @Test
+    void aGroupThatIsRemovedWhileTheRootIsProbedGetsNoNewFile() {
+        AtomicReference<RaftServer.Division> running = new AtomicReference<>(ratis(RaftServer.Division.class));
+        probe = new DiskProbe(root, running::get, health, hasWritten -> {
+            running.set(null);
+            assertThat(raft.resolve("root-id").toFile().delete()).isTrue();
+            return true;
+        });
+
+        probe.probe();
+
+        assertThat(raft).isEmptyDirectory();
     }
 
     /** For example after an upgrade, or under a new id. */
