@@ -213,6 +213,13 @@ final class Collector {
         schedule(URGENT_ROUND_END_DELAY, host.round().getAsLong());
     }
 
+    /** Like {@link #hurry}, but only if deleted or replaced files wait for a collection. */
+    void hurryRemoved() {
+        if (removedFiles.get() > 0) {
+            hurry();
+        }
+    }
+
     // Classification of kept files.
 
     boolean isForTrash(Kept file) {

@@ -192,6 +192,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         if (disk.inodes().probe(disk, hasWritten)) {
             return true;
         }
+        collector.hurryRemoved(); // so that a later probe finds them in the trash
         try {
             if (trash.canFree(1)) {
                 freeInodes();

@@ -195,6 +195,7 @@ public final class MemoryDisk implements Disk {
         }
     }
 
+    private final InodeReserve inodes = new InodeReserve();
     private final long capacityBytes;
     private final TreeMap<String, Node> names = new TreeMap<>();
     /** Changes of names without an fsync, in order. A rename is a group of two changes. */
@@ -621,6 +622,17 @@ public final class MemoryDisk implements Disk {
     public synchronized long inodeOrZero(String name) {
         Node node = names.get(name);
         return node == null ? 0 : node.id;
+    }
+
+    @Override
+    public InodeReserve inodes() {
+        return inodes;
+    }
+
+    /** Gives this disk a reserve of inodes that it can never fill. */
+    public void lackInodesForReserve() {
+        failWhen(StorageException.Kind.NO_ROOM, step -> step.contains(Names.RESERVE + "/"));
+        inodes.add(this);
     }
 
     /** Returns the number of files and directories. A file with several names counts once. */

@@ -572,6 +572,31 @@ final class TrashTest {
         assertThat(listed()).hasSize(24).startsWith("a26");
     }
 
+    /** Only files in the trash can give way, and they would usually arrive there after a minute. */
+    @Test
+    void deletedFilesHurryToTheTrashWhileTheDiskLacksInodes() throws Exception {
+        disk.lackInodesForReserve();
+        putAndDelete("a", SMALL);
+        assertThat(onDisk()).isEmpty();
+
+        assertThat(store.probeInodes(true)).isFalse();
+        fixture.scheduler.advance(Duration.ofSeconds(2));
+
+        assertThat(onDisk()).hasSize(1);
+    }
+
+    @Test
+    void aLackOfInodesEndsNoRoundIfNothingWasDeleted() throws Exception {
+        disk.lackInodesForReserve();
+        put("a", SMALL);
+        int rounds = fixture.endedRounds.size();
+
+        assertThat(store.probeInodes(true)).isFalse();
+        fixture.scheduler.advance(Duration.ofSeconds(2));
+
+        assertThat(fixture.endedRounds).hasSize(rounds);
+    }
+
     /** Receives a file and promises to hold it, as for another member's put. */
     private FileEntry hold(String path) throws StorageException {
         return hold(path, SMALL);
