@@ -17,7 +17,7 @@
     <maven.install.skip>true</maven.install.skip>
     <!-- The upgrade tests start from release 0.7.0 and from the newest release. docs/internals/releases.md says why. -->
     <released.commit>cf607b22</released.commit>
-    <newest.commit>266c7441</newest.commit>
+    <newest.commit>c422f9e4</newest.commit>
   </properties>
 
   <dependencies>
