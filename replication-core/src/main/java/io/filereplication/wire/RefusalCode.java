@@ -42,11 +42,6 @@ public enum RefusalCode {
         return number;
     }
 
-    /** Returns the code that a peer with this version of the protocol understands. */
-    RefusalCode inVersion(int version) {
-        return this == NOT_ON_UNCONFIRMED_ROOT && version < 4 ? FILE_NOT_HERE : this;
-    }
-
     /** Returns the code with this number, or null if this build does not know it. */
     static @Nullable RefusalCode of(int number) {
         return number >= 1 && number <= CODES.length ? CODES[number - 1] : null;

@@ -79,7 +79,7 @@ public final class ResponseSealer {
     /** Writes the rejection of {@code item}, either instead of its bytes or in the middle of them. */
     public void refusal(ByteBuffer target, int item, RefusalCode code) {
         int start = begin(target, MessageKind.REFUSAL, item);
-        target.putShort((short) code.inVersion(keys.version).number());
+        target.putShort((short) code.number());
         seal(target, MessageKind.REFUSAL, start);
     }
 

@@ -281,7 +281,7 @@ class RequestAdversaryTest {
 
     /** Returns the parsed item of a request that was edited by somebody who has the keys. */
     private static RequestedItem itemOf(Edit edit) throws WireException {
-        byte[] message = Wired.copy(Wired.request(Wired.session(1, new SessionId(5, 6), Wired.keys(10))));
+        byte[] message = Wired.copy(Wired.request(Wired.session(4, new SessionId(5, 6), Wired.keys(10))));
         edit.apply(message);
         ByteBuffer all = ByteBuffer.wrap(message);
         ByteBuffer body = all.slice(HEADER, message.length - HEADER - Protocol.TAG_BYTES);

@@ -19,7 +19,10 @@ class ResponseFormatTest {
         ByteBuffer out = ByteBuffer.allocate(500);
         Wired.sealer(COUNTER).refusal(out, 0, RefusalCode.BUSY);
         int start = out.position();
-        out.putInt(Protocol.MAGIC).put((byte) 1).put((byte) kind.code()).putShort((short) item);
+        out.putInt(Protocol.MAGIC)
+                .put((byte) Protocol.MAX_VERSION)
+                .put((byte) kind.code())
+                .putShort((short) item);
         new SessionId(5, 6).write(out);
         out.putLong(COUNTER).putLong(1).put(body);
         Wired.keys(10).tagger(kind).update(out, start, out.position()).finish(out);

@@ -63,7 +63,7 @@ class SnapshotCodecTest {
     }
 
     private static ClientSession.Request snapshotsRequest() {
-        return Wired.session(1, ID, Wired.keys(10)).snapshots(null);
+        return Wired.session(4, ID, Wired.keys(10)).snapshots(null);
     }
 
     /** Seals the answer to the first request of the session. */

@@ -88,7 +88,7 @@ final class Wired {
     static SessionKeys keys(int seed) {
         Ends ends = new Ends(CLUSTER, GROUP, CLIENT, SERVER);
         return new KeySchedule(new ClusterSecret("k1", SECRET), ends)
-                .sessionKeys(1, bytes(32, seed), bytes(32, seed + 1), new SessionId(5, 6));
+                .sessionKeys(4, bytes(32, seed), bytes(32, seed + 1), new SessionId(5, 6));
     }
 
     /** Returns the client's side of a session without a handshake. */

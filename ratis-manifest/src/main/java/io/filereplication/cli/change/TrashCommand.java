@@ -33,10 +33,10 @@ public final class TrashCommand {
             name = "empty",
             description = {
                 "Permanently deletes the files in the trash of every member. Registered files are not affected.",
-                "The exit code is 8 if a member did not respond, runs a release without this command, or still has some of the files.",
+                "The exit code is 8 if a member did not respond, or still has some of the files.",
                 "A member that does not respond for 5 s will not empty its trash later by itself. Views and"
                         + " backups keep their copies.",
-                "The JSON fields are member, outcome (emptied, incomplete, no_response or too_old), files,"
+                "The JSON fields are member, outcome (emptied, incomplete or no_response), files,"
                         + " size_bytes, remaining_files and reason."
             })
     public static final class Empty extends ControlCommand {
