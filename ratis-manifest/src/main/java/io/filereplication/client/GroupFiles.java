@@ -221,7 +221,7 @@ public final class GroupFiles {
                 puller,
                 log.writer(),
                 quorum,
-                new Forwarder(self, members, holders, peerHealth, forwarding, maxUploads),
+                new Forwarder(self, members, holders, forwarding, maxUploads),
                 log.health(),
                 settings.copies(),
                 clientScheduler,

@@ -147,8 +147,7 @@ public final class OneNodesFiles implements AutoCloseable {
                 new WriteQuorum.Conditions(new CompletableFuture<>(), Duration.ZERO, () -> false, () -> false),
                 NodeLog.of(SELF, FakeLog.GROUP, time));
         health = new NodeHealth(() -> true, writer::stalledFor, time);
-        Forwarder forwarder =
-                new Forwarder(SELF, () -> voters, this::hold, new PeerHealth(time), time, BufferLimits.FULL.uploads());
+        Forwarder forwarder = new Forwarder(SELF, () -> voters, this::hold, time, BufferLimits.FULL.uploads());
         node = new LocalNode(
                 SELF,
                 log.manifest,

@@ -39,7 +39,7 @@ final class ForwarderTest {
     private final PutFile file = store.beginPut(PATH, 0);
 
     ForwarderTest() throws StorageException {
-        new Forwarder(SELF, () -> Set.of(SELF, VOTER), this::hold, new PeerHealth(time), time, 1)
+        new Forwarder(SELF, () -> Set.of(SELF, VOTER), this::hold, time, 1)
                 .forward(file, PATH, Attributes.NONE, () -> false);
         time.advance(Duration.ofSeconds(1));
     }
