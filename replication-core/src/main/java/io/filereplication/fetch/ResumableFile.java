@@ -57,9 +57,11 @@ public final class ResumableFile {
      * Hashes the complete chunks that earlier attempts have left, and drops the bytes after them. A file that has its
      * full size but the wrong content restarts from zero, because no prefix of it can be trusted.
      *
+     * @param onProgress runs after each hashed piece, because a very large file takes minutes
      * @return the number of hashed bytes, or empty if {@code cancelled} returned true. The file cannot be fetched then
      */
-    public OptionalLong resume(BooleanSupplier cancelled) throws StorageException, InterruptedException {
+    public OptionalLong resume(Runnable onProgress, BooleanSupplier cancelled)
+            throws StorageException, InterruptedException {
         long size = partial.entry().sizeBytes();
         long length = partial.length();
         long useful = length > size ? 0 : length == size ? size : length - length % PrefixDigests.CHUNK_BYTES;
@@ -72,7 +74,7 @@ public final class ResumableFile {
                 useful,
                 ByteBuffer.allocate((int) Math.min(READ_BYTES, useful)),
                 hasher::update,
-                piece -> {});
+                piece -> onProgress.run());
         if (hasher.position() < useful) {
             if (cancelled.getAsBoolean()) {
                 return OptionalLong.empty();

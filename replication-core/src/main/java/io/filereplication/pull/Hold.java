@@ -21,7 +21,10 @@ final class Hold {
 
     /** The file, with the origin and the time of the first put that has requested it. */
     final FileEntry entry;
-    /** The work that has added no verified bytes: the hashed bytes of older copies, and one for each sign of life. */
+    /**
+     * The work that has added no verified bytes: the hashed bytes of older copies, and one for each sign of life and
+     * each hashed piece of a partial file.
+     */
     final AtomicLong progress = new AtomicLong();
 
     final long createdNanos;

@@ -186,7 +186,9 @@ final class PullAttempt {
 
     private void resume() throws StorageException, InterruptedException {
         long startNanos = parts.nanoTime();
-        OptionalLong hashed = file().position() > 0 ? OptionalLong.of(0) : file().resume(this::isStopped);
+        OptionalLong hashed = file().position() > 0
+                ? OptionalLong.of(0)
+                : file().resume(item.progress()::incrementAndGet, this::isStopped);
         if (hashed.isEmpty()) {
             end(Ending.BUSY, "cancelled while its partial file was hashed");
             return;

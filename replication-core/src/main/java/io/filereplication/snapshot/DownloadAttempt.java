@@ -290,7 +290,7 @@ final class DownloadAttempt {
                 if (!store.has(entry)) {
                     ResumableFile arriving = new ResumableFile(store.receive(entry));
                     open.add(arriving);
-                    if (arriving.resume(this::isCancelled).isEmpty()) {
+                    if (arriving.resume(() -> {}, this::isCancelled).isEmpty()) {
                         return false;
                     }
                     here.addAndGet(arriving.partial().length());

@@ -38,7 +38,7 @@ final class ResumableFileTest {
     void resumesAfterTheLastCompleteChunk(int length, int offset) throws Exception {
         ResumableFile file = with(CONTENT, length);
 
-        assertThat(file.resume(() -> false)).hasValue(offset);
+        assertThat(file.resume(() -> {}, () -> false)).hasValue(offset);
 
         assertThat(item(file).offset()).isEqualTo(offset);
         assertThat(file.isComplete()).isEqualTo(offset == CONTENT.length);
@@ -48,7 +48,7 @@ final class ResumableFileTest {
     void restartsAFileOfFullSizeWithTheWrongContent() throws Exception {
         ResumableFile file = with(SampleFiles.content(2, CONTENT.length), CONTENT.length);
 
-        assertThat(file.resume(() -> false)).hasValue(CONTENT.length);
+        assertThat(file.resume(() -> {}, () -> false)).hasValue(CONTENT.length);
 
         assertThat(file.isComplete()).isFalse();
         assertThat(item(file).offset()).isZero();
@@ -58,7 +58,7 @@ final class ResumableFileTest {
     void aCancelledResumeKeepsThePartialFile() throws Exception {
         ResumableFile file = with(CONTENT, CONTENT.length);
 
-        assertThat(file.resume(() -> true)).isEmpty();
+        assertThat(file.resume(() -> {}, () -> true)).isEmpty();
 
         assertThat(file.isComplete()).isFalse();
         assertThat(file.partial().length()).isEqualTo(CONTENT.length);

@@ -11,6 +11,7 @@ import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.HoldAnswer.State;
 import io.filereplication.disk.MemoryDisk;
+import io.filereplication.fetch.FetchException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -82,6 +83,26 @@ class HoldRequestsTest {
         assertThat(hold(LARGE)).isEqualTo(HoldAnswer.fetching(0));
         node.run();
         assertThat(hold(LARGE).state()).isEqualTo(State.HELD);
+    }
+
+    /** The writer gives up a voter whose count does not grow, and hashing a very large partial file takes minutes. */
+    @Test
+    void hashingThePartialFileOfAnEarlierPutCountsAsProgress() {
+        node.fetcher.has(A, LARGE);
+        node.fetcher.once(
+                A,
+                node.fetcher.breaksAfter(
+                        A, 2 << 20, () -> new FetchException(FetchException.Kind.UNREACHABLE, "restarted")));
+        hold(LARGE);
+        node.run();
+
+        List<Long> counts = new ArrayList<>();
+        counts.add(hold(LARGE).receivedBytes());
+        node.fetcher.hook = () -> counts.add(hold(LARGE).receivedBytes());
+        node.run();
+
+        assertThat(counts).as("before and after the hash").containsExactly(2L << 20, (2L << 20) + 8);
+        assertThat(node.fetcher.asked).extracting(ScriptedFetcher.Asked::offset).containsExactly(0L, 2L << 20);
     }
 
     private static List<FileToHold> batch(OneNode node, int count) {
