@@ -15,8 +15,7 @@
   <properties>
     <maven.deploy.skip>true</maven.deploy.skip>
     <maven.install.skip>true</maven.install.skip>
-    <!-- The upgrade tests start from release 0.7.0 and from the newest release. docs/internals/releases.md says why. -->
-    <released.commit>cf607b22</released.commit>
+    <!-- The upgrade tests start from the newest release. -->
     <newest.commit>c422f9e4</newest.commit>
   </properties>
 
@@ -177,7 +176,6 @@
         <artifactId>maven-failsafe-plugin</artifactId>
         <configuration>
           <systemPropertyVariables>
-            <released.commit>${released.commit}</released.commit>
             <newest.commit>${newest.commit}</newest.commit>
           </systemPropertyVariables>
         </configuration>
@@ -348,7 +346,7 @@
       <!-- Runs nodes of a released build beside nodes of this one. docs/internals/releases.md has the command. -->
       <id>mixed</id>
       <properties>
-        <released.jar>${project.build.directory}/released-${released.commit}.jar</released.jar>
+        <released.jar>${project.build.directory}/released-${newest.commit}.jar</released.jar>
       </properties>
       <build>
         <plugins>
@@ -366,7 +364,7 @@
                   <executable>${project.basedir}/../ratis-manifest/src/test/released/build.sh</executable>
                   <inheritIo>true</inheritIo>
                   <arguments>
-                    <argument>${released.commit}</argument>
+                    <argument>${newest.commit}</argument>
                     <argument>${released.jar}</argument>
                   </arguments>
                 </configuration>

@@ -11,10 +11,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
-/**
- * One call of {@link FileReplication#openCurrent}. It uses only methods that release 1.0.0 had, so that it also works
- * on a program's own implementation of the interface.
- */
+/** One call of {@link FileReplication#openCurrent}. A node and the fake share it. */
 @Internal
 public final class CurrentVersion {
     /** {@code awaitLocal} does not end if the file is deleted, so the manifest is read again after this time. */

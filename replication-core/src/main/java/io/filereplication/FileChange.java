@@ -109,9 +109,7 @@ public interface FileChange extends AutoCloseable {
      *
      * @param sizeHint the expected size in bytes, for which disk space is reserved; 0 if unknown
      */
-    default NewFile create(FilePath path, long sizeHint) throws StorageException {
-        throw new UnsupportedOperationException("create");
-    }
+    NewFile create(FilePath path, long sizeHint) throws StorageException;
 
     /** A file that is being written; see {@link #create}. Used by one thread at a time, like its change. */
     interface NewFile extends AutoCloseable {
@@ -157,9 +155,7 @@ public interface FileChange extends AutoCloseable {
      * @throws StorageException with {@link StorageException.Kind#CHANGED} if the copy does not have the content of
      *     {@code entry}. The file is then not added to the change
      */
-    default FileChange restore(FileEntry entry, ReadableByteChannel copy) throws IOException, StorageException {
-        throw new UnsupportedOperationException("restore from a copy");
-    }
+    FileChange restore(FileEntry entry, ReadableByteChannel copy) throws IOException, StorageException;
 
     /**
      * Gives {@code target} the content of {@code source}, even if the source's path is replaced or deleted before the
@@ -174,10 +170,8 @@ public interface FileChange extends AutoCloseable {
      *     bytes
      * @throws StorageException if this node's disk fails, or if its copy of the source is damaged
      */
-    default FileChange copy(FileEntry source, FilePath target, Attributes attributes)
-            throws IOException, StorageException, InterruptedException {
-        throw new UnsupportedOperationException("copy");
-    }
+    FileChange copy(FileEntry source, FilePath target, Attributes attributes)
+            throws IOException, StorageException, InterruptedException;
 
     /**
      * Like {@link #copy}, but takes the same short time for any size, because neither this call nor the commit waits
@@ -203,10 +197,7 @@ public interface FileChange extends AutoCloseable {
      * <p>A node that moves a large file with a hard link does not hash it again, so undetected damage moves with the
      * file.
      */
-    default FileChange move(FileEntry source, FilePath target)
-            throws IOException, StorageException, InterruptedException {
-        throw new UnsupportedOperationException("move");
-    }
+    FileChange move(FileEntry source, FilePath target) throws IOException, StorageException, InterruptedException;
 
     /**
      * Gives {@code target} the bytes of {@code parts}, one after another. Reads and verifies each part, and waits and
@@ -214,10 +205,8 @@ public interface FileChange extends AutoCloseable {
      *
      * @param parts at most {@value #MAX_PARTS}; a file may occur several times
      */
-    default FileChange concatenate(FilePath target, List<FileEntry> parts, Attributes attributes)
-            throws IOException, StorageException, InterruptedException {
-        throw new UnsupportedOperationException("concatenate");
-    }
+    FileChange concatenate(FilePath target, List<FileEntry> parts, Attributes attributes)
+            throws IOException, StorageException, InterruptedException;
 
     /**
      * Replaces the attributes of a file that this change already puts, for example with a checksum that is known only
@@ -225,9 +214,7 @@ public interface FileChange extends AutoCloseable {
      *
      * @throws IllegalArgumentException if the change does not put {@code path}
      */
-    default FileChange attributes(FilePath path, Attributes attributes) {
-        throw new UnsupportedOperationException("attributes");
-    }
+    FileChange attributes(FilePath path, Attributes attributes);
 
     /** Removes {@code path} on every node. Deleting an unregistered path is not an error. */
     FileChange delete(FilePath path);

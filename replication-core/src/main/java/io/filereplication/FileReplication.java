@@ -63,7 +63,8 @@ import org.jspecify.annotations.Nullable;
  * durability, but never after a change that this node begins later. A cancelled future does not tell which case
  * applies. A cancelled {@link #registerTreeAsync} finishes the files that it has begun.
  *
- * <p>A program may implement this interface in its tests. Methods that later versions add have defaults.
+ * <p>Later releases may add methods to this interface, to {@link FileChange} and to {@link FollowedViews}. In tests,
+ * use or extend {@code InMemoryFileReplication} instead of implementing them.
  */
 public interface FileReplication {
     /**
@@ -114,14 +115,15 @@ public interface FileReplication {
     /**
      * Commits and closes a change that was made from reads without {@link #awaitCurrent}, if {@code condition} is true
      * on the current manifest. This is faster than waiting before those reads, because the round trip runs beside the
-     * replication of the bytes. Blocks like {@link FileChange#commitAsync}. A change that is committed after the check
-     * goes unnoticed: only {@link FileChange#expect} is atomic. A later change of the same caller can overtake this
-     * one, unless the caller waits for the result.
+     * replication of the bytes. Blocks like {@link FileChange#commitAsync}. This is no fence, because a change that is
+     * committed after the check goes unnoticed: only {@link FileChange#expect} is atomic. A later change of the same
+     * caller can overtake this one, unless the caller waits for the result.
      *
      * @param condition called at most once, on a thread of the plugin. It may read the manifest, and must not block
      * @return fails with a {@link ChangeRefusedException}: {@code CONFLICT} if the condition is false, {@code NOT_SENT}
      *     without a quorum
      */
+    @Internal
     default CompletableFuture<List<FileEntry>> commitIf(FileChange change, BooleanSupplier condition) {
         return awaitCurrent()
                 .handle((current, failure) -> Optional.ofNullable(failure))
@@ -188,9 +190,7 @@ public interface FileReplication {
      *     files
      * @param after any text; empty: from the start. If it lies in a directory or names one, that directory is skipped
      */
-    default List<FileEntry> list(String prefix, String delimiter, String after, int limit) {
-        throw new UnsupportedOperationException("a listing with a delimiter");
-    }
+    List<FileEntry> list(String prefix, String delimiter, String after, int limit);
 
     /**
      * Opens this node's copy of {@code path} for reading. The open file keeps showing the same version until it is
@@ -207,16 +207,7 @@ public interface FileReplication {
      *
      * @throws FileNotLocalException if this node does not have the bytes
      */
-    default OpenFile open(FileEntry entry) throws IOException, StorageException {
-        if (get(entry.path()) != null) {
-            OpenFile file = open(entry.path());
-            if (file.digests().whole().equals(entry.sha256())) {
-                return file;
-            }
-            file.close();
-        }
-        throw new FileNotLocalException(entry.version(), "it was replaced or deleted");
-    }
+    OpenFile open(FileEntry entry) throws IOException, StorageException;
 
     /**
      * Opens the version of {@code path} that is current at this call, or a later one, on whichever member it was
@@ -228,10 +219,6 @@ public interface FileReplication {
      *     file.newInputStream().transferTo(out);
      * }
      * }</pre>
-     *
-     * <p>In a program's own implementation of this interface, the default calls {@link #awaitCurrent} only once, and
-     * asks {@link #verify} if a missing file is excluded. The default opens a replaced version with
-     * {@link #open(FileEntry)}, so a wrapper must pass that method or this one on, or its callers can starve.
      *
      * @param timeout covers the whole call
      * @throws FileNotRegisteredException if there is no such file, or if it is deleted before its bytes arrive
@@ -261,15 +248,13 @@ public interface FileReplication {
      * @throws StorageException if {@code target} cannot be created; of the kind {@link StorageException.Kind#NO_LINKS}
      *     if it is on another mount
      */
-    default Path link(FileEntry entry, Path target) throws IOException, StorageException {
-        throw new UnsupportedOperationException("link");
-    }
+    Path link(FileEntry entry, Path target) throws IOException, StorageException;
 
     /**
      * Creates a directory with the files of the manifest at one log index: those whose paths begin with {@code prefix},
      * except the files that this node's {@link ReplicationFilter} excludes. Later puts and deletes do not change the
      * directory. The files are hard links under the same paths. If the prefix is a valid path and a slash, that
-     * directory exists even without files. Prefer this method to {@link #view(String, Path)}.
+     * directory exists even without files.
      *
      * <p>The index is one that this node applies during the call; call {@link #awaitCurrent} first to see all committed
      * changes. Blocks until the files of that index are on this node. This node fetches them even if later changes
@@ -285,9 +270,7 @@ public interface FileReplication {
      * @throws StorageException of the kind {@link StorageException.Kind#BUSY} if, after {@code timeout}, a file is
      *     missing, this node has not reached a leader since its start, or it has unregistered files of another history
      */
-    default View view(String prefix, Path directory, Duration timeout) throws StorageException, InterruptedException {
-        throw new UnsupportedOperationException("a view with its log index");
-    }
+    View view(String prefix, Path directory, Duration timeout) throws StorageException, InterruptedException;
 
     /**
      * The content of a view.
@@ -303,16 +286,8 @@ public interface FileReplication {
     }
 
     /**
-     * Like {@link #view(String, Path, Duration)}, but waits only for missing files, and at most 30 s. Prefer that
-     * method, which also waits for a node that has just started, and returns the view's entries and log index.
-     *
-     * @return the number of files in the directory
-     */
-    int view(String prefix, Path directory) throws StorageException;
-
-    /**
-     * Keeps a {@linkplain #view(String, Path, Duration) view} of {@code prefix} up to date until the result is closed.
-     * Does not wait for the first view.
+     * Keeps a {@linkplain #view view} of {@code prefix} up to date until the result is closed. Does not wait for the
+     * first view.
      *
      * <p>The views are in a new subdirectory of {@code directory}, so several callers and processes may name the same
      * one. This call deletes the subdirectories that killed processes have left there, and nothing else.
@@ -320,9 +295,7 @@ public interface FileReplication {
      * @param directory is created if necessary; outside the storage root, on the same mount
      * @throws StorageException if no directory can be created there
      */
-    default FollowedViews follow(String prefix, Path directory) throws StorageException {
-        throw new UnsupportedOperationException("follow");
-    }
+    FollowedViews follow(String prefix, Path directory) throws StorageException;
 
     /**
      * Returns a number that changes whenever files are registered, deleted, published or removed on this node, also
@@ -415,9 +388,7 @@ public interface FileReplication {
      * @throws IllegalStateException if this node is closed
      * @throws java.io.UncheckedIOException if the disk fails to read the trash
      */
-    default List<DeletedFile> versions(String prefix) {
-        return deleted(prefix);
-    }
+    List<DeletedFile> versions(String prefix);
 
     /**
      * Deletes the deleted and replaced versions of a file, or of all files below a directory, for good on every member.
@@ -435,14 +406,10 @@ public interface FileReplication {
      * @return the result of each member, sorted by id. Check {@link EmptiedTrash#isComplete} for all of them
      * @throws InvalidFilePathException if {@code path} is no path, for example empty or "/"
      */
-    default List<EmptiedTrash> emptyTrash(String path) throws InterruptedException {
-        throw new UnsupportedOperationException("emptyTrash");
-    }
+    List<EmptiedTrash> emptyTrash(String path) throws InterruptedException;
 
     /** Like {@link #emptyTrash(String)}, for the whole trash. */
-    default List<EmptiedTrash> emptyTrash() throws InterruptedException {
-        throw new UnsupportedOperationException("emptyTrash");
-    }
+    List<EmptiedTrash> emptyTrash() throws InterruptedException;
 
     /**
      * Passes each unregistered file below the storage root whose path begins with {@code prefix} to {@code each}, in no

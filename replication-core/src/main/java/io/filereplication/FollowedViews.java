@@ -64,9 +64,7 @@ public interface FollowedViews extends AutoCloseable {
      *     {@link StorageException.Kind#NO_LINKS} are reported at once
      * @throws IllegalStateException after {@link #close}, or in a {@link ManifestListener}
      */
-    default Lease acquireCurrent(Duration timeout) throws StorageException, InterruptedException {
-        throw new UnsupportedOperationException("acquireCurrent");
-    }
+    Lease acquireCurrent(Duration timeout) throws StorageException, InterruptedException;
 
     /**
      * Adds a callback that runs after each new view, and once for the view that exists already. It can {@link #acquire}

@@ -8,7 +8,7 @@ import org.apache.ratis.statemachine.TransactionContext;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 
 /** The application's own state machine. Each log entry increments the counter. */
-final class CounterStateMachine extends BaseStateMachine {
+public final class CounterStateMachine extends BaseStateMachine {
     private final AtomicLong counter = new AtomicLong();
 
     @Override

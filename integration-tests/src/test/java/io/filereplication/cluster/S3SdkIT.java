@@ -66,7 +66,6 @@ class S3SdkIT {
     private int turn;
 
     @BeforeAll
-    @SuppressWarnings("deprecation") // Counts the requests as a stand-alone node does.
     void start(@TempDir Path directory) throws Exception {
         Path keys = Files.writeString(
                 Files.createTempFile(directory, "keys", ""),

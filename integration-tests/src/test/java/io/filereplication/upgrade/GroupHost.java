@@ -34,7 +34,7 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 
 /**
- * A server whose groups come and go. It runs with a released jar too, so it may use only the API of 0.7.0. Each line of
+ * A server whose groups come and go. It runs with a released jar too, so it may use only the released API. Each line of
  * the standard input is a call, and appends one line to the file {@value #REPLIES} in the server's directory:
  *
  * <pre>

@@ -331,7 +331,7 @@ public class InMemoryFileReplication implements FileReplication {
     public OpenFile open(FileEntry entry) throws IOException, StorageException {
         // Through open(FilePath) if possible, so that a test which overrides that method sees this call too.
         try {
-            return OpenFile.of(entry, FileReplication.super.open(entry));
+            return OpenFile.of(entry, openRegistered(entry));
         } catch (FileNotLocalException | FileNotRegisteredException e) {
             synchronized (this) {
                 Earlier earlier = deleted.get(Key.of(entry));
@@ -341,6 +341,17 @@ public class InMemoryFileReplication implements FileReplication {
                 return OpenFile.of(entry, new OpenContent(entry.path(), earlier.content()));
             }
         }
+    }
+
+    private OpenFile openRegistered(FileEntry entry) throws IOException, StorageException {
+        if (get(entry.path()) != null) {
+            OpenFile file = open(entry.path());
+            if (file.digests().whole().equals(entry.sha256())) {
+                return file;
+            }
+            file.close();
+        }
+        throw new FileNotLocalException(entry.version(), "it was replaced or deleted");
     }
 
     /** Reads and fails as a {@link java.nio.channels.FileChannel} does. */
@@ -421,11 +432,6 @@ public class InMemoryFileReplication implements FileReplication {
     public View view(String prefix, Path directory, Duration timeout) throws StorageException {
         Objects.requireNonNull(timeout, "timeout");
         return copy(prefix, directory);
-    }
-
-    @Override
-    public int view(String prefix, Path directory) throws StorageException {
-        return copy(prefix, directory).files().size();
     }
 
     private synchronized View copy(String prefix, Path directory) throws StorageException {

@@ -262,11 +262,6 @@ public final class JoiningFiles implements FileReplication {
     }
 
     @Override
-    public int view(String prefix, Path directory) throws StorageException {
-        return call(NO_TIMEOUT, (files, left) -> files.view(prefix, directory));
-    }
-
-    @Override
     public FollowedViews follow(String prefix, Path directory) throws StorageException {
         Followed views = call(NO_TIMEOUT, (files, left) -> new Followed(prefix, directory, files));
         followed.add(views);

@@ -338,34 +338,13 @@ public final class LocalFileReplication extends Writes {
         }
     }
 
-    @Override
-    public int view(String prefix, Path directory) throws StorageException {
-        return published(prefix, Objects.requireNonNull(directory, "directory")).size();
-    }
-
-    /**
-     * Returns the files of one {@link #view(String, Path)}.
-     *
-     * @param directory where to make the view; null: makes none
-     */
-    public List<FileEntry> published(String prefix, @Nullable Path directory) throws StorageException {
-        try (PendingView pending = beginView(prefix)) {
-            boolean mayWait = pending.canProceed() && !node.manifest().isAnnouncing();
-            return await(pending, directory, mayWait ? node.writer().timeout() : Duration.ZERO)
-                    .files();
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            throw new StorageException(StorageException.Kind.INTERRUPTED, "The view was interrupted", e);
-        }
-    }
-
     /** Begins a view, for a caller that reports progress or copies the files. Never blocks. */
     public PendingView beginView(String prefix) {
         prefixes.check(prefix);
         return new PendingView(node.manifest(), store, node.puller(), prefix);
     }
 
-    private View await(PendingView pending, @Nullable Path directory, Duration timeout)
+    private View await(PendingView pending, Path directory, Duration timeout)
             throws StorageException, InterruptedException {
         Deadline deadline = new Deadline(node.scheduler(), timeout);
         while (true) {

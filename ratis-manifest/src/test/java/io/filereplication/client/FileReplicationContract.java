@@ -217,8 +217,9 @@ abstract class FileReplicationContract {
             for (int round = 0; round < 2; round++) {
                 assertThat(files().list("/list/", null, 1)).isEmpty();
                 assertThat(files().list("/delimiter/", "/", "", 1)).isEmpty();
-                assertThat(files().view("/view/", outside.resolve("view" + round)))
-                        .isZero();
+                assertThat(files().view("/view/", outside.resolve("view" + round), LONG)
+                                .files())
+                        .isEmpty();
                 try (FollowedViews views = files().follow("/follow/", outside.resolve("views"))) {
                     views.acquire(LONG).close();
                 }
@@ -495,11 +496,11 @@ abstract class FileReplicationContract {
         FileEntry entry = put("view/deep/a", "old");
         Path view = outside.resolve("view");
 
-        assertThat(files().view("view/", view)).isOne();
+        assertThat(files().view("view/", view, LONG).files()).containsExactly(entry);
         assertThat(put("view/deep/a", "new")).isNotEqualTo(entry);
 
         assertThat(view.resolve("view/deep/a")).hasContent("old");
-        assertThatThrownBy(() -> files().view("view/", view)).isInstanceOf(StorageException.class);
+        assertThatThrownBy(() -> files().view("view/", view, LONG)).isInstanceOf(StorageException.class);
     }
 
     @Test
@@ -518,7 +519,7 @@ abstract class FileReplicationContract {
     void aViewWithoutFilesHasTheDirectoryOfItsPrefix() throws Exception {
         Path view = outside.resolve("view");
 
-        assertThat(files().view("vacant/deep/", view)).isZero();
+        assertThat(files().view("vacant/deep/", view, LONG).files()).isEmpty();
 
         assertThat(view.resolve("vacant/deep")).isEmptyDirectory();
     }
@@ -528,7 +529,8 @@ abstract class FileReplicationContract {
         for (String prefix : List.of("vacant", "vacant/de", "/", "/vacant/", "vacant//", "../vacant/")) {
             Path parent = Files.createTempDirectory(outside, "views");
 
-            assertThat(files().view(prefix, parent.resolve("view"))).isZero();
+            assertThat(files().view(prefix, parent.resolve("view"), LONG).files())
+                    .isEmpty();
 
             assertThat(list(parent)).as(prefix).containsExactly(parent.resolve("view"));
             assertThat(parent.resolve("view")).as(prefix).isEmptyDirectory();

@@ -112,7 +112,7 @@ class InMemoryFileReplicationTest extends FileReplicationContract {
         try (FileSystem windows = windows()) {
             Path followed = windows.getPath("C:\\work\\followed");
             files.put(FilePath.of("d/e/x"), Files.writeString(windows.getPath("source"), "one"), Attributes.NONE);
-            files.view("", windows.getPath("view"));
+            files.view("", windows.getPath("view"), Duration.ZERO);
             assertThat(Files.readString(windows.getPath("view\\d\\e\\x"))).isEqualTo("one");
 
             try (FollowedViews views = files.follow("", followed)) {
@@ -137,7 +137,7 @@ class InMemoryFileReplicationTest extends FileReplicationContract {
         put(one, "one");
         put(other, "other");
         try (FileSystem windows = windows()) {
-            assertThatThrownBy(() -> files.view("", windows.getPath("view")))
+            assertThatThrownBy(() -> files.view("", windows.getPath("view"), Duration.ZERO))
                     .isInstanceOf(StorageException.class)
                     .hasMessageContaining(message);
             assertThat(windows.getPath("C:\\outside")).doesNotExist();

@@ -171,7 +171,7 @@ class ApplicationThreadsTest {
                     () -> files.delete(other),
                     () -> files.open(FILE).close(),
                     () -> files.verify(entry, 0),
-                    () -> files.view("", directory.resolve("view")),
+                    () -> files.view("", directory.resolve("view"), TIMEOUT),
                     () -> files.follow("", directory.resolve("views")).close(),
                     () -> views.acquire(TIMEOUT).close(),
                     () -> files.deleted(""),

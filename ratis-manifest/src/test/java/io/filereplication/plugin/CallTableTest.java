@@ -201,7 +201,8 @@ class CallTableTest {
                                 OutcomeUnknownException.class)
                         .flatMap(type -> Stream.of(type.getDeclaredMethods()))
                         .filter(method -> Modifier.isPublic(method.getModifiers()))
-                        .filter(method -> !method.isAnnotationPresent(Internal.class))
+                        .filter(method ->
+                                !method.isAnnotationPresent(Internal.class) || listed.contains(signature(method)))
                         .map(CallTableTest::signature))
                 .containsExactlyInAnyOrderElementsOf(listed);
     }
@@ -775,8 +776,7 @@ class CallTableTest {
             return !hasFiles
                     && (row.methods().contains(".open(")
                             || row.methods().contains(".link(")
-                            || row.methods().contains("DeletedFile")
-                            || (isBefore && row.methods().contains("view(String,Path)")));
+                            || row.methods().contains("DeletedFile"));
         }
 
         /** Call this after the node has closed. */

@@ -103,7 +103,7 @@ final class Placements {
             Following following = new Following(reader, PREFIX);
             followings.add(following);
             repeatDuring(program, reader, maxPause, following::readCurrent);
-            repeatDuring(program, reader, maxPause, () -> new Reads(reader).anyView(PREFIX));
+            repeatDuring(program, reader, maxPause, () -> new Reads(reader).view(PREFIX));
         }
         kernel.join(program);
         if (!ending.settle()) {

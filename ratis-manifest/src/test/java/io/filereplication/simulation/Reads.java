@@ -66,8 +66,7 @@ final class Reads {
                     openCurrent(path);
                 }
             }
-            case 1 -> view(prefix);
-            case 2 -> viewWithoutIndex(prefix);
+            case 1, 2 -> view(prefix);
             case 3 -> list(prefix, faults.below(2) == 0 ? null : path);
             case 4 -> listDirectories(prefix, faults.below(2) == 0 ? "" : path.value());
             case 5 -> trash(prefix);
@@ -136,21 +135,12 @@ final class Reads {
         return Path.of("view-" + faults.between(0, Long.MAX_VALUE - 1));
     }
 
-    private void view(String prefix) throws StorageException, InterruptedException {
+    void view(String prefix) throws StorageException, InterruptedException {
         Path directory = newDirectory();
         FileReplication.View view = files.view(prefix, directory, TIMEOUT);
         require(view.logIndex() >= appliedBefore, "view", view);
         if (world.counts().fails(Check.PLAIN_VIEW_IS_THE_MANIFEST, !isManifest(node, prefix, view, directory))) {
             world.checks().violated(node, "a view is not the manifest at its index: " + view);
-        }
-    }
-
-    /** Makes a view with or without a log index. */
-    void anyView(String prefix) throws StorageException, InterruptedException {
-        if (faults.below(2) == 0) {
-            view(prefix);
-        } else {
-            viewWithoutIndex(prefix);
         }
     }
 
@@ -174,15 +164,6 @@ final class Reads {
                     return Arrays.equals(bytes, world.book().contentOf(entry.sha256()))
                             || world.counts().excuses(Excuse.VIEW_SHOWS_SILENT_DAMAGE, node.hasRotted(bytes));
                 });
-    }
-
-    private void viewWithoutIndex(String prefix) throws StorageException {
-        Path directory = newDirectory();
-        int count = files.view(prefix, directory);
-        Set<String> names = node.viewAt(directory).keySet();
-        boolean isManifest = wasManifest(entries -> shows(node, directory, wanted(node, entries, prefix)));
-        world.counts().applied(Check.PLAIN_VIEW_IS_THE_MANIFEST);
-        require(isManifest && count == names.size(), "view", count + " files, " + names);
     }
 
     private void list(String prefix, @Nullable FilePath after) {

@@ -1,4 +1,4 @@
-package io.filereplication.example;
+package io.filereplication.upgrade;
 
 import io.filereplication.plugin.FileReplicationNode;
 import java.nio.file.Path;
@@ -7,7 +7,7 @@ import java.util.Map;
 
 /**
  * An ordinary service with a node that gets its settings through {@code configure}, and no {@code node.id}.
- * {@link MixedApplicationIT} compiles this source against a released jar, so it may use only the API of 0.8.0.
+ * {@link MixedApplicationIT} compiles this source against a released jar, so it may use only that release's API.
  */
 final class ReleasedNodeApplication {
     private ReleasedNodeApplication() {}

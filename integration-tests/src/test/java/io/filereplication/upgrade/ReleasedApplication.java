@@ -1,5 +1,6 @@
-package io.filereplication.example;
+package io.filereplication.upgrade;
 
+import io.filereplication.example.CounterStateMachine;
 import io.filereplication.plugin.FileReplicationPlugin;
 import io.filereplication.plugin.GroupSettings;
 import io.filereplication.plugin.ReplicatedGroup;
@@ -29,7 +30,7 @@ import org.apache.ratis.util.TimeDuration;
 
 /**
  * A server of an application with two groups of its own and a file group beside each, which writes until it is stopped.
- * {@link MixedApplicationIT} compiles this source against a released jar, so it may use only the API of 0.4.0.
+ * {@link MixedApplicationIT} compiles this source against a released jar, so it may use only that release's API.
  */
 final class ReleasedApplication {
     static final RaftGroupId GROUP = RaftGroupId.valueOf(new UUID(76, 1));

@@ -1,4 +1,4 @@
-package io.filereplication.example;
+package io.filereplication.upgrade;
 
 import static java.nio.file.StandardOpenOption.APPEND;
 import static java.nio.file.StandardOpenOption.CREATE;
@@ -30,7 +30,7 @@ import java.util.function.BooleanSupplier;
 
 /**
  * The calls that an application of {@link MixedApplicationIT} repeats until it is stopped. That test compiles this
- * source against a released jar, so it may use only the API of 0.4.0.
+ * source against a released jar, so it may use only that release's API.
  *
  * <p>Each success appends a line to the file {@value #REPORT} in the server's directory. The first word is its kind:
  *

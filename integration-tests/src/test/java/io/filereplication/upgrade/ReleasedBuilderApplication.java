@@ -1,10 +1,10 @@
-package io.filereplication.example;
+package io.filereplication.upgrade;
 
 import io.filereplication.plugin.FileReplicationServer;
 
 /**
  * A {@link ReleasedApplication} that uses the builder in place of the plugin. {@link MixedApplicationIT} compiles this
- * source against a released jar, so it may use only the API of 0.5.0.
+ * source against a released jar, so it may use only that release's API.
  */
 final class ReleasedBuilderApplication {
     private ReleasedBuilderApplication() {}

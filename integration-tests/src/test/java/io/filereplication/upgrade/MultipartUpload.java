@@ -1,4 +1,4 @@
-package io.filereplication.commands;
+package io.filereplication.upgrade;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.nio.file.StandardOpenOption.APPEND;

@@ -1,4 +1,4 @@
-package io.filereplication.commands;
+package io.filereplication.upgrade;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assumptions.assumeThat;
@@ -75,13 +75,10 @@ class MixedClusterIT {
             start("n3", released);
             running.awaitWell("n2");
             running.use(present);
-            Result emptied = running.on("n2", "trash", "empty", "--json");
-            boolean hasTrash = hasTrash();
-            String ofReleased = hasTrash ? "emptied" : "too_old";
-            assertThat(emptied.code()).isEqualTo(hasTrash ? 0 : 8);
+            Result emptied = running.on("n2", "trash", "empty", "--json").succeeds();
             assertThat(emptied.json())
                     .extracting(member -> member.get("outcome").getStringValue())
-                    .containsExactly(ofReleased, "emptied", ofReleased);
+                    .containsExactly("emptied", "emptied", "emptied");
             for (String leader : List.of("n1", "n2")) {
                 lead(leader);
                 for (String node : List.of("n1", "n2")) {
@@ -92,9 +89,7 @@ class MixedClusterIT {
                 }
                 putUntilPurged(leader);
                 String joins = "n4-" + leader;
-                // 0.1.0 exchanges snapshots only with its own kind.
-                boolean isLikeLeader = released.getFileName().toString().contains("41f6ac2");
-                running.use(leader.equals("n1") == isLikeLeader ? released : present);
+                running.use(leader.equals("n1") ? present : released); // the snapshot comes from the other build
                 running.start(joins, arguments("--join", "--peer", running.peer(joins)));
                 running.await(
                         joins + " takes commands", () -> running.on(joins, "ls").code() == 0);
@@ -110,9 +105,8 @@ class MixedClusterIT {
         }
     }
 
-    /** Nodes of 0.1.0 and later ones refuse each other's snapshots. */
     @Test
-    void aMemberThatNeedsASnapshotWaitsForALeaderOfItsBuild() throws Exception {
+    void aMemberThatNeedsASnapshotCatchesUpDuringTheUpgrade() throws Exception {
         try (Commands running = commands) {
             for (String node : NODES) {
                 start(node, released);
@@ -189,9 +183,6 @@ class MixedClusterIT {
     void multipartUploadsContinueWhileAGroupIsUpgradedAndGoesBack() throws Exception {
         entriesBehindSnapshot = 200_000;
         try (Commands running = commands) {
-            assumeThat(released.getFileName().toString())
-                    .as("S3 came with 0.3.0")
-                    .doesNotContain("41f6ac2", "4bd12410");
             for (String node : NODES) {
                 s3Ports.put(node, FreePorts.next());
                 S3Connection.writeKeys(
@@ -249,9 +240,6 @@ class MixedClusterIT {
     void eachBuildStartsOnTheFilesOfAKilledNodeOfTheOther() throws Exception {
         entriesBehindSnapshot = 200_000;
         try (Commands running = commands) {
-            assumeThat(released.getFileName().toString())
-                    .as("mv came with 0.3.0")
-                    .doesNotContain("41f6ac2", "4bd12410");
             start("n1", present);
             start("n2", present);
             start("n3", released);
@@ -285,13 +273,9 @@ class MixedClusterIT {
                 }
                 running.awaitText("n2", in + "replaced", "new");
                 assertThat(running.published("n2", in + "moves")).doesNotExist();
-                if (hasTrash()) {
-                    assertThat(running.on("n2", "restore", "--list", in)
-                                    .succeeds()
-                                    .out())
-                            .contains(in + "replaced")
-                            .doesNotContain(in + "moves", in + "moved", in + "stays");
-                }
+                assertThat(running.on("n2", "restore", "--list", in).succeeds().out())
+                        .contains(in + "replaced")
+                        .doesNotContain(in + "moves", in + "moved", in + "stays");
                 running.on("n2", "verify").succeeds();
             }
         }
@@ -315,11 +299,6 @@ class MixedClusterIT {
                     path -> assertThat(commands.published(node, path)).doesNotExist());
             commands.on(node, "verify").succeeds();
         }
-    }
-
-    /** The trash came with 0.4.0. */
-    private boolean hasTrash() {
-        return !released.getFileName().toString().matches(".*(41f6ac2|4bd12410|713c3cfa).*");
     }
 
     private void start(String id, Path jar) throws Exception {

@@ -1,7 +1,6 @@
-package io.filereplication.example;
+package io.filereplication.upgrade;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assumptions.assumeThat;
 
 import io.filereplication.cluster.Commands;
 import io.filereplication.disk.Trees;
@@ -51,9 +50,6 @@ class MixedApplicationIT {
      */
     @Test
     void anApplicationIsUpgradedAndGoesBackUnderLoad() throws Exception {
-        assumeThat(released.getFileName().toString())
-                .as("a file group beside an application's group came with 0.4.0")
-                .doesNotContain("41f6ac2", "4bd12410", "713c3cfa");
         Path present = Commands.archivedJar();
         Build newJar = new Build(ReleasedApplication.class, present);
 
@@ -64,9 +60,6 @@ class MixedApplicationIT {
     /** All servers run the class files that were compiled against the release. */
     @Test
     void anApplicationWithTheBuilderIsUpgradedAndGoesBackUnderLoad() throws Exception {
-        assumeThat(released.getFileName().toString())
-                .as("the builder came with 0.5.0")
-                .doesNotContain("41f6ac2", "4bd12410", "713c3cfa", "2ce4aed9");
         Build newJar = new Build(ReleasedBuilderApplication.class, Commands.archivedJar());
 
         upgradeAndGoBack(ReleasedBuilderApplication.class, newJar, newJar, newJar);
@@ -75,9 +68,6 @@ class MixedApplicationIT {
     /** Each build replaces a lost disk, so the other one starts on a member whose id it has not generated. */
     @Test
     void aServiceThatHasReplacedADiskIsUpgradedAndGoesBackUnderLoad() throws Exception {
-        assumeThat(released.getFileName().toString())
-                .as("configure came with 0.8.0")
-                .doesNotContain("41f6ac2", "4bd12410", "713c3cfa", "2ce4aed9", "a07e163a", "145e5e72", "cf607b22");
         calls = CALLS_OF_A_NODE;
         Build before = new Build(ReleasedNodeApplication.class, released);
         Build upgraded = new Build(ReleasedNodeApplication.class, Commands.archivedJar());

@@ -1,4 +1,4 @@
-package io.filereplication.commands;
+package io.filereplication.upgrade;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
