@@ -75,14 +75,15 @@ class SecurityIT {
     @Test
     @Tag("long")
     void whoHasNotTheRightCertificateIsRefusedAtRaftsPortAndGetsNoFile() throws Exception {
-        TestCertificates certificates = new TestCertificates("n1", "n2", STRANGER);
+        TestCertificates certificates = new TestCertificates("n1", "n2", "n3", STRANGER);
         cluster.customize(1, node -> node.setParameters(certificates.mutualTls("n1")));
         cluster.customize(2, node -> node.setParameters(certificates.mutualTls("n2")));
-        cluster.customize(3, node -> node.setParameters(certificates.mutualTls(STRANGER)));
+        cluster.customize(3, node -> node.setParameters(certificates.mutualTls("n3")));
         cluster.start();
-        // The bootstrap waits 30 s for the stranger, as long as a put waits for a leader.
-        await().atMost(TestCluster.TIMEOUT.plusSeconds(30))
-                .until(() -> cluster.node(1).group().fullyCaughtUp());
+        await().atMost(TestCluster.TIMEOUT).until(() -> cluster.node(1).group().fullyCaughtUp());
+        cluster.stop(3);
+        cluster.customize(3, node -> node.setParameters(certificates.mutualTls(STRANGER)));
+        cluster.start(3);
         put(1, 1 << 20);
         cluster.node(2)
                 .files()

@@ -38,7 +38,7 @@ import org.apache.ratis.server.RaftServer;
  * or does not apply is no violation.
  */
 final class Operator implements Cluster.Round {
-    private static final Duration BOOTSTRAP_TIMEOUT = Duration.ofSeconds(35);
+    private static final Duration BOOTSTRAP_TIMEOUT = Duration.ofSeconds(10);
 
     private final Machines cluster;
     private final Promise promise;

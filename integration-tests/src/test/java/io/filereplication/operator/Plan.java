@@ -275,10 +275,7 @@ final class Plan {
         }
     }
 
-    /**
-     * Without {@code node.join}, the others bootstrap again. Their logs may also diverge. The intact member returns
-     * during their bootstrap, or after it.
-     */
+    /** The others must wait for the intact member, which returns sooner or later. Their logs may also diverge. */
     private void loseAllButOneDisk() {
         add(Action.TAKE_IMAGE, Who.ALL);
         add(Action.WRITE_MUCH);

@@ -68,7 +68,7 @@ record Step(Action action, Who who, long seed) {
         IDLE,
         /** Pauses the clients, and waits for some elections or until the node has the leader's commit index. */
         AWAIT_CATCH_UP,
-        /** Waits for a leader as long as a bootstrap waits for silent members. */
+        /** Gives nodes without a log the time to elect a leader. */
         AWAIT_BOOTSTRAP,
 
         // Only for an application.

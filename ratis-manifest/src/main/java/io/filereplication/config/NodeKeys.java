@@ -33,7 +33,7 @@ public final class NodeKeys {
             "NAME=HOST:RAFT_PORT:DATA_PORT",
             "",
             "The addresses of all members, including this node; repeat the option, or separate them with commas. This setting is required."
-                    + " A new group starts with these members. At its first start, a node waits up to 30 s for them to respond, or without a limit if `node.join` is set.");
+                    + " A new group starts with these members. At its first start, a node waits until all of them have responded.");
     public static final String JOIN = option(
             "node.join",
             "true|false",

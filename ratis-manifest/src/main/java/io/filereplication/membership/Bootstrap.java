@@ -27,8 +27,8 @@ import org.jspecify.annotations.Nullable;
  * <p>The decision is a function of the latest responses, and changes with them until the log has its first entry. Not
  * thread-safe.
  *
- * <p>The list in the settings alone is not trusted, because a stale list would cause a split brain. The wait for silent
- * members has a timeout, because otherwise no group could bootstrap without its last member.
+ * <p>The list in the settings alone is not trusted, because a stale list would cause a split brain. The wait for a
+ * silent member has no timeout, because that member may be the only one that still has the group.
  */
 final class Bootstrap {
     /** The standing of a listener until it has caught up for the first time. */
@@ -44,9 +44,7 @@ final class Bootstrap {
     private final Map<NodeId, MemberLog> responses = new TreeMap<>();
 
     /**
-     * A node that {@linkplain Enrollment#joins joins} waits for a silent member without a timeout, because otherwise
-     * two new nodes would bootstrap a second group while the only old member restarts. A listener keeps its id after
-     * the loss of its log, unless the group has it as a voter.
+     * A listener keeps its id after the loss of its log, unless the group has it as a voter.
      *
      * @param formerHistory the history of the log that this node had according to its {@link LogWitness}, or null
      */
@@ -74,10 +72,8 @@ final class Bootstrap {
         }
     }
 
-    /**
-     * Derives the standing from the responses so far. {@code isTimedOut} is true once the bootstrap timeout has passed.
-     */
-    Standing decide(boolean isTimedOut) {
+    /** Derives the standing from the responses so far. */
+    Standing decide() {
         Optional<MemberLog> witness = find(reply -> reply.hasLeader() && wasMember(reply));
         if (witness.isPresent() && isListener && !witness.get().hasRequester()) {
             return Standing.lost(
@@ -110,9 +106,9 @@ final class Bootstrap {
         if (replyWithoutSelf.isPresent()) {
             return new Standing(Kind.ABSENT, isListed ? notAMember(replyWithoutSelf.get()) : null);
         }
-        // If a member has a history, wait for its leader without a timeout. Ratis ignores the vote of a node with an
+        // If a member has a history, wait for its leader. Ratis ignores the vote of a node with an
         // empty log for a candidate with committed entries, so voting now could only elect another empty node.
-        return find(reply -> true).map(this::awaitLeader).orElseGet(() -> decideForNewGroup(isTimedOut));
+        return find(reply -> true).map(this::awaitLeader).orElseGet(this::decideForNewGroup);
     }
 
     /**
@@ -125,7 +121,7 @@ final class Bootstrap {
     }
 
     /** Decides if this node may bootstrap a new group. Called when no response reports an existing history. */
-    private Standing decideForNewGroup(boolean isTimedOut) {
+    private Standing decideForNewGroup() {
         if (!isListed) {
             return new Standing(Kind.ABSENT, null);
         }
@@ -155,21 +151,14 @@ final class Bootstrap {
         if (silent.isEmpty()) {
             return Standing.VOTING;
         }
-        String names = LogIdentity.names(silent);
-        if (formerHistory != null) {
-            return waiting(
-                    Code.AWAITING_GROUP,
-                    silent,
-                    "waits for the answer of " + names
-                            + ", where the group may still exist: start the members that are down, or remove those that are permanently lost from the list (node.peers)");
-        }
-        // After the timeout, the bootstrap continues without the silent members. An election still needs a quorum of
-        // the listed members.
-        return !joins && isTimedOut
-                ? new Standing(
-                        Kind.VOTING,
-                        Code.MEMBER_SILENT.problem("no answer from " + names + ": the group starts with the others"))
-                : waiting(Code.AWAITING_GROUP, silent, "waits for the answer of " + names);
+        String reason = formerHistory == null
+                ? ", because a new group needs each listed member once"
+                : ", where the group may still exist";
+        return waiting(
+                Code.AWAITING_GROUP,
+                silent,
+                "waits for the answer of " + LogIdentity.names(silent) + reason
+                        + ": start the members that are down, or remove those that are permanently lost from the list (node.peers)");
     }
 
     /** Returns the first matching response of a member that has a history. */

@@ -4,7 +4,6 @@ import io.filereplication.NodeId;
 import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroup;
@@ -18,19 +17,10 @@ import org.apache.ratis.protocol.RaftPeer;
  * @param group the group with its initial members; without members if the group exists already
  * @param joins true if the node may request to be added
  * @param mayChangeId true if the node may take a new id after it has lost its log
- * @param timeout after this time, a bootstrap continues without the members that do not respond
  * @param joinMarker the file that exists while the node waits to be added
  */
 public record Enrollment(
-        RaftPeer self,
-        MemberName name,
-        RaftGroup group,
-        boolean joins,
-        boolean mayChangeId,
-        Duration timeout,
-        Path joinMarker) {
-    public static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(30);
-
+        RaftPeer self, MemberName name, RaftGroup group, boolean joins, boolean mayChangeId, Path joinMarker) {
     /**
      * Returns true if a node with this standing can still get into its group, with another Ratis server that starts
      * without members. A node that has lost its log needs a new id for that.
@@ -41,8 +31,7 @@ public record Enrollment(
 
     /** Returns the enrollment of that server. */
     public Enrollment joiningAs(RaftPeer peer) {
-        return new Enrollment(
-                peer, name, RaftGroup.valueOf(group.getGroupId()), joins, mayChangeId, timeout, joinMarker);
+        return new Enrollment(peer, name, RaftGroup.valueOf(group.getGroupId()), joins, mayChangeId, joinMarker);
     }
 
     /** Returns true if this node still has its name as its id, and {@code member} could have been generated from it. */

@@ -68,7 +68,7 @@ sealed interface LogState {
      * @param index the last index in the log or in the {@link LogWitness}, whichever is higher
      * @param formerHistory the history that the {@link LogWitness} has recorded, or null
      * @param isNewLog true if the log was empty, or has not caught up since it was
-     * @param timeout the time that the members have to respond to a bootstrap
+     * @param fastPolls how long the node may poll the members at short intervals
      * @param keepsId returns true if the node may keep its id even though the given member's response proves that it
      *     lost log entries
      */
@@ -78,10 +78,10 @@ sealed interface LogState {
             long index,
             @Nullable UUID formerHistory,
             boolean isNewLog,
-            Duration timeout,
+            Duration fastPolls,
             Predicate<MemberLog> keepsId) {
-        boolean isTimedOut(long now) {
-            return now - nanos >= timeout.toNanos();
+        boolean pollsFast(long now) {
+            return now - nanos < fastPolls.toNanos();
         }
     }
 
@@ -91,6 +91,8 @@ sealed interface LogState {
      */
     record Unopened(
             NodeId self, LogWitness witness, @Nullable Enrollment enrollment, Standing standing) implements LogState {
+        private static final Duration FAST_POLLS = Duration.ofSeconds(30);
+
         @Override
         public @Nullable LocalLog log() {
             return null;
@@ -126,7 +128,7 @@ sealed interface LogState {
             // A listener never counts towards a quorum, so it may keep its id after it has lost log entries.
             Start start = start(
                     facts,
-                    settings.timeout(),
+                    FAST_POLLS,
                     member -> settings.isListedAsListener() || (settings.isListener() && !member.hasVoter(self)));
             if (facts.log().isEmpty() && !settings.isListedAsListener()) {
                 Bootstrap bootstrap = new Bootstrap(settings, start.formerHistory());
@@ -139,9 +141,9 @@ sealed interface LogState {
             return new Open(facts.log(), start, isNewListener ? Bootstrap.NEW_LISTENER : initialStanding, null);
         }
 
-        private Start start(Facts facts, Duration timeout, Predicate<MemberLog> keepsId) {
+        private Start start(Facts facts, Duration fastPolls, Predicate<MemberLog> keepsId) {
             long index = Math.max(facts.log().lastEntry().getIndex(), witness.formerIndex());
-            return new Start(self, facts.nanos(), index, witness.formerHistory(), facts.isNewLog(), timeout, keepsId);
+            return new Start(self, facts.nanos(), index, witness.formerHistory(), facts.isNewLog(), fastPolls, keepsId);
         }
     }
 
@@ -161,7 +163,7 @@ sealed interface LogState {
             if (response != null) {
                 bootstrap.add(response.member(), response.log());
             }
-            Standing decided = bootstrap.decide(start.isTimedOut(facts.nanos()));
+            Standing decided = bootstrap.decide();
             if (decided.is(Kind.LOST)) {
                 return new Lost(log, decided, -1, true);
             }

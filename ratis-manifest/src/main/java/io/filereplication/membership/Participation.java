@@ -74,7 +74,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private static final Duration START_INTERVAL = Duration.ofMillis(50);
 
     private static final Duration INTERVAL = Duration.ofSeconds(1);
-    /** Interval of the requests to all members during a bootstrap, until its timeout. */
+    /** Interval of the requests to all members at the start of a bootstrap. */
     private static final Duration BOOTSTRAP_POLL = Duration.ofMillis(200);
     /** Interval of the requests to all members while there is a leader. Without a leader, {@link #INTERVAL} applies. */
     private static final Duration IDLE_POLL = Duration.ofSeconds(10);
@@ -550,8 +550,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
             LogState now = state;
             long nanos = host.time().nanoTime();
             return now instanceof Unopened
-                    || (now instanceof Bootstrapping empty && !empty.start().isTimedOut(nanos))
-                    || (now instanceof Open open && !open.start().isTimedOut(nanos));
+                    || (now instanceof Bootstrapping empty && empty.start().pollsFast(nanos))
+                    || (now instanceof Open open && open.start().pollsFast(nanos));
         }
 
         private void pollIfDue(LocalLog log) {

@@ -44,9 +44,7 @@ final class BootstrapTest {
                 RaftGroupId.valueOf(HISTORY),
                 listed.stream().map(BootstrapTest::peer).toList());
         return new Bootstrap(
-                new Enrollment(
-                        self, MemberName.of(self), group, joins, true, Enrollment.DEFAULT_TIMEOUT, Path.of("unused")),
-                formerHistory);
+                new Enrollment(self, MemberName.of(self), group, joins, true, Path.of("unused")), formerHistory);
     }
 
     private static RaftPeer peer(NodeId id) {
@@ -66,7 +64,7 @@ final class BootstrapTest {
         NodeId dashed = NodeId.of("- n2");
         Bootstrap bootstrap = bootstrap(List.of(SELF, dashed), false, false, null);
 
-        Standing inNewGroup = bootstrap.decide(true);
+        Standing inNewGroup = bootstrap.decide();
         bootstrap.add(
                 dashed,
                 MemberLog.newBuilder(dashed)
@@ -78,7 +76,7 @@ final class BootstrapTest {
 
         assertThat(inNewGroup.kind()).isEqualTo(Kind.WAITING);
         assertThat(inNewGroup.reason()).contains("'- n2'", "indent");
-        assertThat(bootstrap.decide(true)).isEqualTo(Standing.VOTING);
+        assertThat(bootstrap.decide()).isEqualTo(Standing.VOTING);
     }
 
     private static Kind standingBeside(String member, boolean hasLeader) {
@@ -92,12 +90,12 @@ final class BootstrapTest {
                         .members(Set.of(witness, NodeId.of(member)))
                         .hasLeader(hasLeader)
                         .build());
-        return bootstrap.decide(true).kind();
+        return bootstrap.decide().kind();
     }
 
     private static Kind after(Bootstrap bootstrap, Response response) {
         bootstrap.add(OTHERS.get(0), response.by(OTHERS.get(0)));
-        return bootstrap.decide(true).kind();
+        return bootstrap.decide().kind();
     }
 
     /** The kinds of response that a member can give about its log. */
@@ -138,8 +136,8 @@ final class BootstrapTest {
         }
     }
 
-    /** One combination of the responses of n2 and n3, n1's join setting, and whether the timeout has passed. */
-    private record Scenario(Response first, Response second, boolean joins, boolean isTimedOut) {
+    /** One combination of the responses of n2 and n3, and n1's join setting. */
+    private record Scenario(Response first, Response second, boolean joins) {
         Kind decide(boolean isReversed) {
             Bootstrap bootstrap = bootstrap(joins);
             List<Integer> order = isReversed ? List.of(1, 0) : List.of(0, 1);
@@ -149,7 +147,7 @@ final class BootstrapTest {
                     bootstrap.add(OTHERS.get(member), response.by(OTHERS.get(member)));
                 }
             }
-            return bootstrap.decide(isTimedOut).kind();
+            return bootstrap.decide().kind();
         }
 
         boolean has(Response... any) {
@@ -162,8 +160,7 @@ final class BootstrapTest {
         for (Response first : Response.values()) {
             for (Response second : Response.values()) {
                 for (boolean joins : new boolean[] {false, true}) {
-                    scenarios.add(new Scenario(first, second, joins, false));
-                    scenarios.add(new Scenario(first, second, joins, true));
+                    scenarios.add(new Scenario(first, second, joins));
                 }
             }
         }
@@ -199,7 +196,7 @@ final class BootstrapTest {
                         .hasRequester(hasWritten)
                         .listeners(listeners)
                         .build());
-        return bootstrap.decide(true);
+        return bootstrap.decide();
     }
 
     @Test
@@ -219,11 +216,9 @@ final class BootstrapTest {
                 assertThat(scenario.has(Response.BOOTSTRAPPED_WITHOUT_NODE, Response.EMPTY_WITH_ANOTHER_LIST))
                         .as("%s", scenario)
                         .isFalse();
-                if (scenario.joins()) {
-                    assertThat(List.of(scenario.first(), scenario.second()))
-                            .as("%s", scenario)
-                            .containsOnly(Response.EMPTY);
-                }
+                assertThat(List.of(scenario.first(), scenario.second()))
+                        .as("%s", scenario)
+                        .containsOnly(Response.EMPTY);
             }
         }
     }
@@ -270,27 +265,18 @@ final class BootstrapTest {
                         .build());
         bootstrap.add(OTHERS.get(1), Response.EMPTY.by(OTHERS.get(1)));
 
-        assertThat(bootstrap.decide(true).kind()).isEqualTo(Kind.WAITING);
+        assertThat(bootstrap.decide().kind()).isEqualTo(Kind.WAITING);
     }
 
-    /** Before the timeout, n1 waits for the last of the three new nodes, whether or not joining is enabled. */
+    /** n1 waits for the last of the three new nodes, whether or not joining is enabled. */
     @Test
     void newNodesBootstrapAsSoonAsAllListedMembersHaveResponded() {
         for (boolean joins : new boolean[] {false, true}) {
-            assertThat(new Scenario(Response.EMPTY, Response.NOTHING, joins, false).decide(false))
+            assertThat(new Scenario(Response.EMPTY, Response.NOTHING, joins).decide(false))
                     .isEqualTo(Kind.WAITING);
-            assertThat(new Scenario(Response.EMPTY, Response.EMPTY, joins, false).decide(false))
+            assertThat(new Scenario(Response.EMPTY, Response.EMPTY, joins).decide(false))
                     .isEqualTo(Kind.VOTING);
         }
-    }
-
-    /** If joining is disabled, a majority of the listed members bootstraps the group after the timeout. */
-    @Test
-    void afterTheTimeoutANodeStillWaitsForASilentMemberOnlyIfJoiningIsEnabled() {
-        assertThat(new Scenario(Response.EMPTY, Response.NOTHING, false, true).decide(false))
-                .isEqualTo(Kind.VOTING);
-        assertThat(new Scenario(Response.EMPTY, Response.NOTHING, true, true).decide(false))
-                .isEqualTo(Kind.WAITING);
     }
 
     /** Directly after a restart, a member of an older build wrongly reports an empty log. */
@@ -301,7 +287,7 @@ final class BootstrapTest {
         bootstrap.add(OTHERS.get(0), Response.EMPTY.by(OTHERS.get(0)));
         bootstrap.add(OTHERS.get(1), Response.EMPTY.by(OTHERS.get(1)));
 
-        assertThat(bootstrap.decide(true).kind()).isEqualTo(Kind.ABSENT);
+        assertThat(bootstrap.decide().kind()).isEqualTo(Kind.ABSENT);
     }
 
     /** Such a response results, for example, from a rejected request. The member may still have the group's log. */
@@ -311,7 +297,7 @@ final class BootstrapTest {
         bootstrap.add(OTHERS.get(0), Response.EMPTY.by(OTHERS.get(0)));
         bootstrap.add(OTHERS.get(1), MemberLog.newBuilder(OTHERS.get(1)).build());
 
-        assertThat(bootstrap.decide(false).kind()).isEqualTo(Kind.WAITING);
+        assertThat(bootstrap.decide().kind()).isEqualTo(Kind.WAITING);
     }
 
     @Test
@@ -326,20 +312,21 @@ final class BootstrapTest {
                             .hasLeader(true)
                             .build());
 
-            assertThat(bootstrap.decide(true).kind()).isEqualTo(joins ? Kind.WAITING : Kind.VOTING);
+            assertThat(bootstrap.decide().kind()).isEqualTo(joins ? Kind.WAITING : Kind.VOTING);
         }
     }
 
     @Test
     void aNodeStopsBootstrappingWhenALateResponseReportsAnExistingGroup() {
         Bootstrap bootstrap = bootstrap(false);
-        assertThat(bootstrap.decide(true).kind()).isEqualTo(Kind.VOTING);
+        OTHERS.forEach(member -> bootstrap.add(member, Response.EMPTY.by(member)));
+        assertThat(bootstrap.decide().kind()).isEqualTo(Kind.VOTING);
 
         assertThat(after(bootstrap, Response.BOOTSTRAPPED_AND_CUT_OFF)).isEqualTo(Kind.WAITING);
     }
 
     @Test
-    void aWipedNodeWaitsPastTheTimeoutAndReportsALostLogIfItsOldGroupStillExists() {
+    void aWipedNodeWaitsAndReportsALostLogIfItsOldGroupStillExists() {
         Bootstrap bootstrap = bootstrap(ALL, false, false, HISTORY);
 
         assertThat(after(bootstrap, Response.EMPTY)).isEqualTo(Kind.WAITING);
@@ -350,6 +337,7 @@ final class BootstrapTest {
     @Test
     void aPeersLogWithoutAWriterSessionDoesNotPreventTheBootstrap() {
         Bootstrap bootstrap = bootstrap(false);
+        bootstrap.add(OTHERS.get(1), Response.EMPTY.by(OTHERS.get(1)));
         bootstrap.add(
                 OTHERS.get(0),
                 MemberLog.newBuilder(OTHERS.get(0))
@@ -359,7 +347,7 @@ final class BootstrapTest {
                         .hasRequester(true)
                         .build());
 
-        assertThat(bootstrap.decide(true).kind()).isEqualTo(Kind.VOTING);
+        assertThat(bootstrap.decide().kind()).isEqualTo(Kind.VOTING);
     }
 
     @Test
@@ -376,7 +364,7 @@ final class BootstrapTest {
         for (Response response : Response.values()) {
             Bootstrap bootstrap = bootstrap(false);
             bootstrap.add(OTHERS.get(0), response.by(OTHERS.get(0)));
-            Standing decision = bootstrap.decide(false);
+            Standing decision = bootstrap.decide();
             switch (decision.kind()) {
                 case ABSENT -> assertThat(decision.reason()).contains("setJoining", "add it on n2");
                 case LOST -> assertThat(decision.reason()).contains("setJoining", "remove n1", "n2");

@@ -79,8 +79,8 @@ public final class MembershipSyncs {
     private static void join(Trace trace, boolean mayChangeId) throws IOException {
         RaftPeer self = RaftPeer.newBuilder().setId("n1").build();
         Path marker = trace.directory().resolve("joining");
-        Enrollment settings = new Enrollment(
-                self, new MemberName("n1"), RaftGroup.valueOf(GROUP), true, mayChangeId, TIMEOUT, marker);
+        Enrollment settings =
+                new Enrollment(self, new MemberName("n1"), RaftGroup.valueOf(GROUP), true, mayChangeId, marker);
         Joining joining = new Joining(
                 settings,
                 () -> List.of(NodeId.of("n2")),

@@ -88,13 +88,7 @@ final class ParticipationTest {
 
     private static Enrollment enrollment(RaftPeer self, RaftPeer... listed) {
         return new Enrollment(
-                self,
-                MemberName.of(self),
-                RaftGroup.valueOf(GROUP, listed),
-                false,
-                false,
-                Enrollment.DEFAULT_TIMEOUT,
-                Path.of("unused"));
+                self, MemberName.of(self), RaftGroup.valueOf(GROUP, listed), false, false, Path.of("unused"));
     }
 
     @BeforeEach
@@ -306,14 +300,11 @@ final class ParticipationTest {
     }
 
     @Test
-    void aNodeWithAnEmptyLogWaitsForSilentMembersUntilTheBootstrapTimeout() {
+    void aNodeWithAnEmptyLogWaitsForSilentMembersWithoutATimeout() {
         start(-1);
-        time.advance(Duration.ofSeconds(29));
+        time.advance(Duration.ofMinutes(10));
         assertThat(node.standing().kind()).isEqualTo(Kind.WAITING);
         assertThat(node.mayServe()).isFalse();
-
-        time.advance(Duration.ofSeconds(2));
-        assertThat(node.standing().kind()).isEqualTo(Kind.VOTING);
     }
 
     @Test

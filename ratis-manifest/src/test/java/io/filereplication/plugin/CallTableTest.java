@@ -370,9 +370,13 @@ class CallTableTest {
     void wrongRole() throws Exception {
         state = State.WRONG_ROLE;
         EmbeddedMember third = EmbeddedMember.of("n3", directory);
-        build(node(third, first, second, third).setBootstrapTimeout(NODE_TIMEOUT))
-                .start();
-        startNode(node(second, first, second, third).setBootstrapTimeout(NODE_TIMEOUT));
+        RaftGroup voters = RaftGroup.valueOf(id, first.peer(), second.peer(), third.peer());
+        try (FileReplicationNode replying =
+                build(EmbeddedMember.of("stand-in", directory).standInBuilder(first.peer(), voters))) {
+            replying.start();
+            build(node(third, first, second, third)).start();
+            startNode(node(second, first, second, third));
+        }
         RaftPeer listener = RaftPeer.newBuilder(first.peer())
                 .setStartupRole(RaftPeerRole.LISTENER)
                 .build();

@@ -141,6 +141,18 @@ public record EmbeddedMember(RaftPeer peer, Path data, Path raft) {
                 .setSecrets(ClusterSecrets.fromFile(data.resolve("secret")));
     }
 
+    /**
+     * A builder of a node that replies as {@code self} with an empty log. It accepts no entries, because it waits for
+     * the other members at addresses where nobody listens.
+     */
+    public FileReplicationNode.Builder standInBuilder(RaftPeer self, RaftGroup group) throws IOException {
+        List<RaftPeer> peers = group.getPeers().stream()
+                .map(listed ->
+                        listed.equals(self) ? self : newPeer(listed.getId().toString()))
+                .toList();
+        return nodeBuilder(RaftGroup.valueOf(group.getGroupId(), peers)).setPeer(self);
+    }
+
     /** A builder of a node with the keys of {@code node.properties}. Its log is inside {@link #data}. */
     public FileReplicationNode.Builder configured(List<EmbeddedMember> all, String... keysAndValues) {
         String peers = all.stream().map(EmbeddedMember::entry).collect(Collectors.joining(","));

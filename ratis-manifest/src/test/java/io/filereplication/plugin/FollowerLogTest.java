@@ -81,8 +81,13 @@ class FollowerLogTest {
 
     @BeforeEach
     void start() throws Exception {
-        // The other members never respond.
-        cluster.start(member.nodeBuilder(group).setBootstrapTimeout(Duration.ZERO));
+        var participation = cluster.start(member.nodeBuilder(group)).group().parts().raft.participation;
+        if (participation.isBootstrapping()) {
+            try (FileReplicationNode n2 = cluster.startStandIn(peers.get(1), group);
+                    FileReplicationNode n3 = cluster.startStandIn(peers.get(2), group)) {
+                await().atMost(TIMEOUT).until(participation::mayServe);
+            }
+        }
         channel = NettyChannelBuilder.forTarget(peers.get(0).getAddress())
                 .usePlaintext()
                 .build();

@@ -139,6 +139,17 @@ public final class LocalCluster implements AutoCloseable {
         return server;
     }
 
+    /**
+     * Starts a stand-in for a member of {@code group}, which lets the others bootstrap. Close it afterwards. The group
+     * never sees that member write.
+     */
+    public FileReplicationNode startStandIn(RaftPeer peer, RaftGroup group) throws IOException {
+        FileReplicationNode node = closeLater(
+                member(peer.getId() + "-stand-in").standInBuilder(peer, group).build());
+        node.start();
+        return node;
+    }
+
     /** Starts a group of one as {@code fr node} does, without HTTP, and waits until it is ready. */
     public RunningNode startFrNode(Path home, Map<String, String> further) throws Exception {
         Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
