@@ -14,6 +14,7 @@ import com.tngtech.archunit.library.dependencies.SliceIdentifier;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Timeouts;
 import io.filereplication.tls.PemFiles;
+import io.filereplication.write.WriteOrder;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Set;
@@ -113,6 +114,8 @@ class RatisArchitectureTest {
                                 "org.jspecify..")
                         // These keep the endpoint off the threads that the application can block.
                         .or(JavaClass.Predicates.belongToAnyOf(Callbacks.class, Timeouts.class))
+                        // A request of a client counts as a blocking call.
+                        .or(JavaClass.Predicates.belongToAnyOf(WriteOrder.class))
                         // The endpoint and the nodes accept the same files.
                         .or(JavaClass.Predicates.belongToAnyOf(PemFiles.class)))
                 .check(CLASSES);

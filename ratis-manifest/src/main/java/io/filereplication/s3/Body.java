@@ -7,6 +7,7 @@ import io.filereplication.FileReplication;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.s3.S3Exception.Code;
+import io.filereplication.write.WriteOrder;
 import java.nio.ByteBuffer;
 import java.security.MessageDigest;
 import java.util.Arrays;
@@ -65,7 +66,7 @@ final class Body implements AutoCloseable {
 
     /** Sends the bytes to the disk, as the next content of {@code path}. Call this before the first write. */
     void streamTo(FilePath path, long sizeHint) throws StorageException {
-        change = files.change();
+        change = WriteOrder.asBlocking(files.change());
         try {
             file = change.create(path, Math.max(0, sizeHint));
         } catch (Throwable e) {
@@ -152,7 +153,7 @@ final class Body implements AutoCloseable {
     /** Returns a change that puts the body. The caller closes it. A body on the disk can be put only once. */
     FileChange put(FilePath path, Attributes attributes) throws S3Exception, StorageException {
         if (file == null) {
-            change = files.change();
+            change = WriteOrder.asBlocking(files.change());
             try (FileChange.NewFile copy = change.create(path, sizeBytes)) {
                 copy.write(bytes());
                 copy.finish(attributes);

@@ -11,6 +11,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.StorageException;
 import io.filereplication.s3.S3Exception.Code;
+import io.filereplication.write.WriteOrder;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
@@ -80,7 +81,7 @@ record Buckets(FileReplication files, Namespace namespace) {
         if (files.get(FilePath.of(bucket)) != null) {
             throw Code.BUCKET_ALREADY_EXISTS.because("A file has the name " + quote(bucket) + ": choose another name");
         }
-        try (FileChange change = files.change()) {
+        try (FileChange change = WriteOrder.asBlocking(files.change())) {
             Namespace.putEmpty(change, new ObjectName(bucket, "").path(), Attributes.NONE);
             return forPlugin(change.commitAsync())
                     .thenApply(done -> Reply.empty(200).with("location", "/" + bucket));
@@ -92,7 +93,7 @@ record Buckets(FileReplication files, Namespace namespace) {
         if (!namespace.list(bucket + "/", "", "", 1).isEmpty()) {
             throw Code.BUCKET_NOT_EMPTY.because("The bucket " + quote(bucket) + " has objects: delete them first");
         }
-        try (FileChange change = files.change()) {
+        try (FileChange change = WriteOrder.asBlocking(files.change())) {
             return forPlugin(change.delete(new ObjectName(bucket, "").path()).commitAsync());
         }
     }

@@ -12,6 +12,7 @@ import io.filereplication.FileReplication;
 import io.filereplication.StorageException;
 import io.filereplication.s3.S3Exception.Code;
 import io.filereplication.time.Timeouts;
+import io.filereplication.write.WriteOrder;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.Arrays;
@@ -166,7 +167,7 @@ final class Namespace {
 
     private CompletableFuture<Boolean> tryPutEmpty(FilePath path) {
         return Workers.on(workers.writing, () -> {
-                    try (FileChange change = files.change()) {
+                    try (FileChange change = WriteOrder.asBlocking(files.change())) {
                         putEmpty(change, path, Attributes.NONE);
                         return forPlugin(change.commitAsync());
                     }

@@ -6,6 +6,7 @@ import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
+import io.filereplication.write.WriteOrder;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
@@ -95,7 +96,7 @@ final class UploadCleaner {
                 return CompletableFuture.completedFuture(true);
             }
             List<FileEntry> due = page.stream().filter(isDue).toList();
-            try (FileChange change = files.change()) {
+            try (FileChange change = WriteOrder.asBlocking(files.change())) {
                 due.forEach(entry -> change.delete(entry.path()));
                 return (due.isEmpty() ? CompletableFuture.completedFuture(due) : forPlugin(change.commitAsync()))
                         .thenCompose(

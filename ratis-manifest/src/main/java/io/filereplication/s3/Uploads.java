@@ -13,6 +13,7 @@ import io.filereplication.OutcomeUnknownException;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.s3.S3Exception.Code;
+import io.filereplication.write.WriteOrder;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.security.SecureRandom;
@@ -75,7 +76,7 @@ record Uploads(
         if (algorithm != null) {
             reply.with("x-amz-checksum-algorithm", algorithm);
         }
-        try (FileChange change = files.change()) {
+        try (FileChange change = WriteOrder.asBlocking(files.change())) {
             Namespace.putEmpty(change, upload.open(), Attributes.of(attributes));
             return forPlugin(change.commitAsync()).thenApply(done -> reply);
         }
@@ -284,7 +285,7 @@ record Uploads(
                     "The parts have " + sizeBytes + " bytes, not " + quote(declared) + ": list all parts");
         }
         namespace.replaceable(request, path);
-        try (FileChange change = files.change()) {
+        try (FileChange change = WriteOrder.asBlocking(files.change())) {
             change.concatenate(path, parts, Attributes.NONE);
             verifyChecksums(request, parts);
             // Looked up again, because the concatenation can take minutes.
@@ -362,7 +363,7 @@ record Uploads(
         return namespace
                 .untilDecided(workers.writing, () -> {
                     FileEntry open = requireOpen(upload);
-                    try (FileChange change = files.change()) {
+                    try (FileChange change = WriteOrder.asBlocking(files.change())) {
                         return forPlugin(change.delete(open.path())
                                 .expect(open.path(), open)
                                 .commitAsync());

@@ -1,6 +1,6 @@
 /**
- * The S3 endpoint. It uses only the API in {@code io.filereplication}, Ratis's Netty, and {@code PemFiles}.
- * {@code S3Endpoint} is the only public class.
+ * The S3 endpoint. It uses only the API in {@code io.filereplication}, Ratis's Netty, {@code PemFiles} and
+ * {@code WriteOrder}. {@code S3Endpoint} is the only public class.
  *
  * <p>A {@code Connection} runs each request as an {@code S3Exchange}, which checks the {@code Signature} and the
  * {@code PayloadVerifier} before it calls {@code OperationDispatcher}. {@code ObjectName}, {@code Metadata},

@@ -71,7 +71,7 @@ final class LocalCommit {
         OPEN,
         /** This node makes the bytes durable. Meanwhile the other voters receive them, and the condition is checked. */
         SYNCING,
-        /** The bytes are durable here. The holders or the check of the condition may still be missing. */
+        /** The bytes are durable here. The holders, the check of the condition or the turn may still be missing. */
         AWAITS_QUORUM,
         /** The writer has the change, which may take effect at any time. */
         PROPOSED,
@@ -94,6 +94,8 @@ final class LocalCommit {
      * node is closed.
      */
     final CompletableFuture<List<FileEntry>> result = new CompletableFuture<>();
+    /** Completes when later writes of the change's paths may enter the log; see {@link WriteOrder}. */
+    final CompletableFuture<Void> settled = result.handle((entries, failure) -> null);
     /** The targets of moves and copies. For them, a holder may trust a registered file. */
     final Set<FilePath> reused = new HashSet<>();
     /** The targets of copies in the background. The caller does not wait until they are published. */
@@ -105,6 +107,7 @@ final class LocalCommit {
 
     private final LocalNode node;
     private final Combiner combiner;
+    private final WriteOrder order;
     private final ChangeDraft draft;
     private final Instant openedAt;
     /** This node's copies of the put files, and the recipes of concatenations. */
@@ -117,6 +120,8 @@ final class LocalCommit {
     // Set when SYNCING begins.
     private Change change;
     private Need need;
+    /** Completes when the earlier writes of the change's paths are settled. */
+    private CompletableFuture<Void> earlier;
     /** The paths for which this node counts as a holder. */
     private final Set<FilePath> counted = new HashSet<>();
     /** The origins of the paths that have their content already. An origin holds its file regardless of its filter. */
@@ -126,11 +131,14 @@ final class LocalCommit {
     private @Nullable BooleanSupplier condition;
 
     private CompletableFuture<?> checked = CompletableFuture.completedFuture(null);
+    /** The wait for {@link #earlier}. Set when the change has its holders. */
+    private CompletableFuture<Void> turn;
 
     @SuppressWarnings("NullAway.Init")
-    LocalCommit(LocalNode node, Combiner combiner, ChangeDraft draft) {
+    LocalCommit(LocalNode node, Combiner combiner, WriteOrder order, ChangeDraft draft) {
         this.node = node;
         this.combiner = combiner;
+        this.order = order;
         this.draft = draft;
         this.openedAt = node.clock().instant();
     }
@@ -206,8 +214,9 @@ final class LocalCommit {
      * Blocks like {@link Combiner#commit}. {@code condition} is that of
      * {@link io.filereplication.FileReplication#commitIf}.
      */
-    void begin(Change change, @Nullable BooleanSupplier condition) {
+    void begin(Change change, CompletableFuture<Void> earlier, @Nullable BooleanSupplier condition) {
         this.change = change;
+        this.earlier = earlier;
         this.condition = condition;
         become(State.SYNCING);
         beginAttempt();
@@ -357,7 +366,10 @@ final class LocalCommit {
         if (state != State.AWAITS_QUORUM) {
             return null;
         }
-        CompletableFuture<?> ready = checked.thenCompose(allowed -> need.held());
+        CompletableFuture<?> ready = checked.thenCompose(allowed -> need.held()).thenCompose(round -> {
+            turn = order.awaitTurn(earlier, result);
+            return turn;
+        });
         if (ready.isDone()) {
             return propose(isDeferred, onResponse);
         }
@@ -379,7 +391,9 @@ final class LocalCommit {
             file.sync(); // this node's copy, which counts for the quorum, is durable
             file.requireIntact(); // and no program has written into it through a published path
         }
-        return need.held().join(); // the rest of the quorum has promised its copies for this round
+        long round = need.held().join(); // the rest of the quorum has promised its copies for this round
+        turn.join(); // no earlier write of these paths can take effect after this one
+        return round;
     }
 
     private @Nullable CompletableFuture<?> propose(boolean isDeferred, Runnable onResponse) {
@@ -419,6 +433,7 @@ final class LocalCommit {
     private void onDecided(ChangeResult decision, boolean isAbandoned) {
         if (decision.outcome() == Outcome.DONE) {
             isRedundant = decision.isRedundant();
+            settled.complete(null);
             onRegistered(decision);
         } else if (decision.outcome() == Outcome.EXPIRED && !isAbandoned) {
             become(State.SYNCING);

@@ -25,6 +25,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
+import java.util.function.Function;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -43,16 +45,21 @@ final class LocalFileChange extends ChangeDraft {
 
     private static final Duration RECIPE_TIMEOUT = Duration.ofSeconds(5);
 
+    /** See {@link WriteOrder#asBlocking}. */
+    boolean isAwaited;
+
     private final PendingCalls pending;
+    private final WriteOrder order;
     private final LocalNode node;
     private final LocalCommit commit;
     /** Put files whose bytes are not synced yet. Each has a file descriptor. */
     private final List<PendingFile> open = new ArrayList<>();
 
-    LocalFileChange(PendingCalls pending, LocalNode node, Combiner combiner) {
+    LocalFileChange(PendingCalls pending, WriteOrder order, LocalNode node, Combiner combiner) {
         this.pending = pending;
+        this.order = order;
         this.node = node;
-        this.commit = new LocalCommit(node, combiner, this);
+        this.commit = new LocalCommit(node, combiner, order, this);
     }
 
     @Override
@@ -337,17 +344,32 @@ final class LocalFileChange extends ChangeDraft {
 
     @Override
     public CompletableFuture<List<FileEntry>> commitAsync() {
-        return node.handOver(submit(null));
+        return node.handOver(isAwaited ? submit(null) : submit(this::takePlace, null));
+    }
+
+    /** See {@link WriteOrder#takePlace}. */
+    CompletableFuture<Void> takePlace(List<FilePath> paths) {
+        return order.takePlace(paths, commit.settled);
     }
 
     /**
-     * Commits the change, and returns its {@link #result}. {@code condition} is that of
+     * Commits the change without taking a place, and returns its {@link #result}. {@code condition} is that of
      * {@link io.filereplication.FileReplication#commitIf}.
      */
     CompletableFuture<List<FileEntry>> submit(@Nullable BooleanSupplier condition) {
+        return submit(order::earlier, condition);
+    }
+
+    /** {@code earlier} gets the written paths, and returns the end of the writes that must enter the log first. */
+    CompletableFuture<List<FileEntry>> submit(
+            Function<List<FilePath>, CompletableFuture<Void>> earlier, @Nullable BooleanSupplier condition) {
         Change change = toChange(node.manifest(), node.clock().instant());
+        List<FilePath> paths = Stream.concat(
+                        change.deletes().stream().map(Change.Delete::path),
+                        change.puts().stream().map(Change.Put::path))
+                .toList();
         track();
-        commit.begin(change, condition);
+        commit.begin(change, earlier.apply(paths), condition);
         return commit.result;
     }
 

@@ -828,6 +828,15 @@ public final class Writer implements AutoCloseable {
         wake();
     }
 
+    /** Returns true if a put of {@code path} may still take effect, although its call was cancelled or has failed. */
+    synchronized boolean hasAbandonedPut(FilePath path) {
+        return inFlight.stream()
+                .anyMatch(call -> call.change != null
+                        && call.isAbandoned.getAsBoolean()
+                        && call.change.puts().stream()
+                                .anyMatch(put -> put.path().equals(path)));
+    }
+
     /** The number of puts and deletes that are queued or in flight. */
     public synchronized int pendingOperations() {
         return operations;

@@ -34,6 +34,7 @@ public abstract class Writes implements FileReplication, AutoCloseable {
     protected final LocalNode node;
     protected final Supplier<CompletableFuture<Void>> barrier;
     private final Combiner combiner;
+    private final WriteOrder order;
     private final PendingCalls pending;
     /** The calls and steps that do not count as {@link #underWay}. */
     private final PendingCalls waits;
@@ -48,6 +49,7 @@ public abstract class Writes implements FileReplication, AutoCloseable {
         this.pending = new PendingCalls(node.writer());
         this.waits = new PendingCalls(node.writer());
         this.combiner = new Combiner(node.writeQuorum(), node.writer(), barrier, batches);
+        this.order = new WriteOrder(node.scheduler(), barrier, waits);
     }
 
     @Override
@@ -56,7 +58,7 @@ public abstract class Writes implements FileReplication, AutoCloseable {
     }
 
     private LocalFileChange begin() {
-        return new LocalFileChange(pending, node, combiner);
+        return new LocalFileChange(pending, order, node, combiner);
     }
 
     @Override
@@ -126,18 +128,22 @@ public abstract class Writes implements FileReplication, AutoCloseable {
         Objects.requireNonNull(path, "path");
         LocalFileChange change = begin();
         CompletableFuture<List<FileEntry>> result = change.result();
+        CompletableFuture<Void> earlier = change.takePlace(List.of(path));
         change.track();
         execute(result, () -> {
             try (change) {
                 if (!result.isDone()) {
                     filling.fill(change);
-                    var unused = change.submit(null);
+                    var unused = change.submit(paths -> earlier, null);
                 }
             } catch (IOException | StorageException | RuntimeException e) {
                 result.completeExceptionally(e);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 result.completeExceptionally(e);
+            } catch (Error e) {
+                result.completeExceptionally(e); // the later writes of the path wait for this result
+                throw e;
             }
         });
         return node.handOver(result, entries -> entries.get(0));
@@ -194,27 +200,38 @@ public abstract class Writes implements FileReplication, AutoCloseable {
     @Override
     public boolean delete(FilePath path) throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
-        return PendingCalls.await(node.scheduler(), deleteAsync(path));
+        CompletableFuture<Boolean> done = new CompletableFuture<>();
+        deleteAfter(order.earlier(List.of(Objects.requireNonNull(path, "path"))), path, done);
+        return PendingCalls.await(node.scheduler(), done);
     }
 
     @Override
     public CompletableFuture<Boolean> deleteAsync(FilePath path) {
-        CompletableFuture<Void> seen =
-                node.manifest().get(path) != null ? CompletableFuture.completedFuture(null) : barrier.get();
         CompletableFuture<Boolean> done = new CompletableFuture<>();
-        var unused = seen.thenCompose(current -> onWorker(() -> deletePresent(path, 0, done)))
+        deleteAfter(order.takePlace(List.of(Objects.requireNonNull(path, "path")), done), path, done);
+        return node.handOver(done);
+    }
+
+    /** Looks the path up only after the {@code earlier} writes, and completes {@code done}. */
+    private void deleteAfter(CompletableFuture<Void> earlier, FilePath path, CompletableFuture<Boolean> done) {
+        var unused = order.awaitTurn(earlier, done)
+                .thenCompose(turn ->
+                        node.manifest().get(path) != null ? CompletableFuture.completedFuture(null) : barrier.get())
+                .thenCompose(current -> onWorker(() -> tryDelete(path, 0, done)))
                 .handle((was, failure) -> failure == null ? done.complete(was) : done.completeExceptionally(failure));
         pending.track(done, why -> {}); // only its present step knows if the delete was sent
-        return node.handOver(done);
     }
 
     /**
      * If two deletes run at the same time, one of them returns false. The first attempts expect the registered entry,
      * because their outcome tells the result even if this node skips the log entry with a snapshot.
      */
-    private CompletableFuture<Boolean> deletePresent(FilePath path, int conflicts, CompletableFuture<?> call) {
+    private CompletableFuture<Boolean> tryDelete(FilePath path, int conflicts, CompletableFuture<?> call) {
+        // Read first, because the manifest shows a put before the writer forgets it. After a conflict, the log has
+        // decided the puts of all earlier calls.
+        boolean mayAppear = conflicts == 0 && node.writer().hasAbandonedPut(path);
         FileEntry present = node.manifest().get(path);
-        if (present == null) {
+        if (present == null && !mayAppear) {
             return CompletableFuture.completedFuture(false);
         }
         try (LocalFileChange change = begin()) {
@@ -223,11 +240,11 @@ public abstract class Writes implements FileReplication, AutoCloseable {
                 change.expect(path, present);
             }
             var unused = call.whenComplete((was, failure) -> change.result().cancel(false));
-            return change.submit(null)
-                    .thenApply(none -> !change.isRedundant())
+            return change.submit(paths -> WriteOrder.NONE, null) // the call has its turn already
+                    .thenApply(none -> present != null && !change.isRedundant())
                     .exceptionallyCompose(failure -> Reasons.unwrap(failure) instanceof ChangeRefusedException rejected
                                     && rejected.reason() == ChangeRefusedException.Reason.CONFLICT
-                            ? onWorker(() -> deletePresent(path, conflicts + 1, call))
+                            ? onWorker(() -> tryDelete(path, conflicts + 1, call))
                             : CompletableFuture.failedFuture(failure));
         }
     }

@@ -32,6 +32,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -344,12 +345,14 @@ final class LocalCommitTest {
 
     @Test
     void eachCallerGetsItsOwnEntryIfOneLogEntryWritesAPathSeveralTimes() throws Exception {
-        List<CompletableFuture<List<FileEntry>>> calls = List.of(
-                change("1", MINE).commitAsync(),
-                change("1", THEIRS).commitAsync(),
-                change("1", THEIRS).commitAsync(),
-                change("2", MINE).commitAsync(),
-                change("1", MINE).commitAsync());
+        List<CompletableFuture<List<FileEntry>>> calls = Stream.of(
+                        change("1", MINE),
+                        change("1", THEIRS),
+                        change("1", THEIRS),
+                        change("2", MINE),
+                        change("1", MINE))
+                .map(change -> WriteOrder.asBlocking(change).commitAsync())
+                .toList();
         node.time.runReady();
 
         assertThat(node.log.proposals).hasSize(1);
