@@ -230,9 +230,18 @@ public final class LogIdentity {
             return rejected(from, " has a log that has diverged from that of " + self);
         }
         UUID history = ownLog.history();
-        return conflict != null || (history != null ? !reply.fits(history.toString()) : !ownLog.accepts(reply))
+        return conflict != null || (history != null ? !fits(reply, history) : !ownLog.accepts(reply))
                 ? rejected(from, " belongs to another history of the group, not to that of " + self)
                 : new Identity(reply, Optional.empty());
+    }
+
+    /**
+     * An idle connection can keep a response from before the group's first entry. The response is normally renewed,
+     * because it fits no history. Without polling it cannot be, so it counts like that of a new connection.
+     */
+    private boolean fits(MemberLog reply, UUID history) {
+        boolean hadNoHistory = "".equals(reply.history()) && reply.nextHistory().isEmpty();
+        return reply.fits(history.toString()) || (hadNoHistory && !isPolling);
     }
 
     private static Identity rejected(NodeId from, String reason) {

@@ -161,6 +161,29 @@ final class LogIdentityTest {
         assertThat(requests).isEmpty();
     }
 
+    /** The connection of the heartbeats can be idle from before the group's first entry until the plugin closes. */
+    @Test
+    void afterPollingStopsAResponseFromBeforeTheFirstEntryRejectsNobody() {
+        ownHistory = null;
+        var unused = receiveRpc();
+        respond(NodeStatusProto.newBuilder().setHistory(""));
+        ownHistory = OURS;
+
+        logIdentity.stopPolling();
+
+        assertThat(receiveRpc()).isCompletedWithValue(Optional.empty());
+    }
+
+    @Test
+    void afterPollingStopsASenderWhoseEntriesBeginAnotherHistoryIsStillRejected() {
+        var unused = receiveRpc();
+        respond(NodeStatusProto.newBuilder().setHistory("").setNextHistory(THEIRS.toString()));
+
+        logIdentity.stopPolling();
+
+        assertThat(receiveRpc().join()).isPresent();
+    }
+
     @Test
     void aSenderIsRejectedOnItsOldConnectionOnceAPollShowsThatItsLogHasDiverged() {
         commits = List.of(new Commit(2, 12, 0));
