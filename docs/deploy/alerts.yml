@@ -10,7 +10,12 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "Writes have stopped: no node has a leader, or the writes of a node fail"}
       - alert: GroupSilent
-        expr: group by (job, group) (last_over_time(file_replication_voters[1d])) unless group by (job, group) (file_replication_voters)
+        # A group counts only if it was in the last scrape of a silent server. If the server outlived it, it was deleted.
+        expr: >-
+          group by (job, group) (max_over_time(timestamp(file_replication_voters)[1d:1m])
+          == on (job, instance) group_left max by (job, instance) (max_over_time(timestamp(file_replication_voters)[1d:1m]))
+          unless on (job, instance) file_replication_voters)
+          unless group by (job, group) (file_replication_voters)
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "No node of the group exports metrics"}

@@ -1,6 +1,29 @@
 # For "promtool test rules", which alerts.py runs. Real nodes have only one group, so they cannot show these cases.
 rule_files: [../../../../docs/deploy/alerts.yml]
 tests:
+  - name: GroupSilent does not fire for a deleted group, even if one of its servers stops later
+    interval: 1m
+    input_series:
+      - {series: 'file_replication_voters{job="j", instance="a", node="n1", group="stays"}', values: 2x60}
+      - {series: 'file_replication_voters{job="j", instance="b", node="n2", group="stays"}', values: 2x20 stale}
+      - {series: 'file_replication_voters{job="j", instance="a", node="n1", group="deleted"}', values: 2x5 stale}
+      - {series: 'file_replication_voters{job="j", instance="b", node="n2", group="deleted"}', values: 2x5 stale}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: GroupSilent}
+      - {eval_time: 40m, alertname: GroupSilent}
+  - name: GroupSilent fires when the servers of a group stop, although a former member still runs
+    interval: 1m
+    input_series:
+      - {series: 'file_replication_voters{job="j", instance="a", node="n1", group="other"}', values: 1x60}
+      - {series: 'file_replication_voters{job="j", instance="a", node="n1", group="moved"}', values: 2x5 stale}
+      - {series: 'file_replication_voters{job="j", instance="b", node="n2", group="moved"}', values: 2x20 stale}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: GroupSilent}
+      - eval_time: 40m
+        alertname: GroupSilent
+        exp_alerts:
+          - exp_labels: {severity: critical, job: j, group: moved}
+            exp_annotations: {summary: "No node of the group exports metrics"}
   - name: NodeHasProblem fires once for each server and code, and ends with the problem
     interval: 1m
     input_series:

@@ -98,7 +98,8 @@ class Trial:
                 f"node.id={name}\nnode.peers={peers}\nnode.http=127.0.0.1:{self.http[name]}\n{settings}\n"
                 f"node.listen=127.0.0.1:{raft[name]}:{behind if name == 'n1' else stream[name]}\n")
         rules = re.sub(r"for: \w+", "for: 2s", RULES.read_text())
-        (self.home / "alerts.yml").write_text(re.sub(r"\[(10m|1h)]", "[8s]", rules).replace("> 900", "> 2"))
+        (self.home / "alerts.yml").write_text(re.sub(r"\[(10m|1h)]", "[8s]", rules).replace("> 900", "> 2")
+                                              .replace("[1d:1m]", "[10m:1s]"))
         targets = [f"127.0.0.1:{port}" for port in self.http.values()]
         (self.home / "prometheus.yml").write_text(json.dumps({
             "global": {"scrape_interval": "2s", "evaluation_interval": "1s"},
