@@ -1,21 +1,18 @@
 package io.filereplication.setup;
 
 import io.filereplication.disk.Names;
+import io.filereplication.disk.Shortages;
 import io.filereplication.log.Reasons;
 import io.filereplication.workaround.MetadataFix;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.apache.ratis.conf.RaftProperties;
 
 /** Explains a start that has failed on a full disk, because Ratis names neither the directory nor a way out. */
 public final class FullDisk {
-    /** Only this text reveals exhausted inodes and quotas. It depends on the locale, so the free space counts too. */
-    private static final Pattern SHORTAGE = Pattern.compile("No space left|quota exceeded");
-
     private FullDisk() {}
 
     /**
@@ -45,7 +42,7 @@ public final class FullDisk {
                 .filter(directory -> directory.getTotalSpace() > 0)
                 .distinct()
                 .toList();
-        boolean isFull = SHORTAGE.matcher(Reasons.ofRoot(failure)).find()
+        boolean isFull = Shortages.isOfSpace(Reasons.root(failure))
                 || (Reasons.root(failure).getClass() == IOException.class
                         && existing.stream().anyMatch(directory -> directory.getUsableSpace() == 0));
         if (!isFull) {

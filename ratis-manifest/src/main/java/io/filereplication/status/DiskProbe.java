@@ -8,6 +8,7 @@ import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.disk.Disk.Space;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.disk.Shortages;
 import io.filereplication.log.Hints;
 import io.filereplication.log.Reasons;
 import java.io.IOException;
@@ -21,7 +22,6 @@ import java.util.Optional;
 import java.util.UUID;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
-import java.util.regex.Pattern;
 import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
@@ -39,10 +39,9 @@ public final class DiskProbe {
     private static final String FILE_NAME = "root-id";
     private static final int ID_BYTES = 36;
     /**
-     * These errors can hit all members at once, and are no fault of a disk. Only their text, which depends on the
-     * locale, names them.
+     * XFS needs free blocks for a new inode, so with less space than this, a failed creation says nothing of inodes.
      */
-    private static final Pattern SHORTAGE = Pattern.compile("No space left|quota exceeded|Too many open files");
+    private static final long MIN_BYTES_FOR_NEW_FILE = 4 << 20;
 
     private final Path root;
     /** The store keeps a file open here, so the directory keeps its inode number on each file system. */
@@ -59,7 +58,9 @@ public final class DiskProbe {
     /** The Raft directory, while its id differs from the root's. */
     private volatile @Nullable Path toAccept;
 
-    private volatile boolean lacksInodes;
+    /** Set while the disk cannot create a file. */
+    private volatile @Nullable Problem full;
+
     private volatile boolean isRootConfirmed;
     private volatile Space space = new Space(0, 0);
 
@@ -94,7 +95,7 @@ public final class DiskProbe {
             if (division != null && !isRootConfirmed && toAccept == null) {
                 isRootConfirmed = haveSameRootId(root, directoryOf(division)); // even if the writes below fail
             }
-            lacksInodes = !probeInodes.test(writes);
+            full = probeInodes.test(writes) ? null : cannotCreateFile(root, space);
             id = keep(own, id, UUID.randomUUID().toString(), writes);
             division = running.get(); // Ratis may have begun to delete the group's directory during those writes
             if (division != null && division.getRaftLog().getFlushIndex() >= 0) {
@@ -115,11 +116,20 @@ public final class DiskProbe {
         }
     }
 
-    /** Returns true if a write below {@code directory} has failed for lack of space, inodes or descriptors. */
+    static Problem cannotCreateFile(Path root, Space space) {
+        String cause = space.freeBytes() < MIN_BYTES_FOR_NEW_FILE ? " is full" : " has run out of inodes";
+        return Code.DISK_FULL.problem(
+                "The disk of " + root + cause + ", so this node accepts no new file: delete some files");
+    }
+
+    /**
+     * Returns true if a write below {@code directory} has failed for lack of space, inodes or descriptors. These errors
+     * can hit all members at once, and are no fault of a disk.
+     */
     private static boolean isShortage(Path directory, IOException failure) {
         boolean isFull =
                 directory.toFile().getUsableSpace() == 0 && directory.toFile().getTotalSpace() > 0;
-        return isFull || SHORTAGE.matcher(Reasons.of(failure)).find();
+        return isFull || Shortages.isOfSpace(failure) || Shortages.isOfDescriptors(failure);
     }
 
     /** Describes a failed write of Ratis's term to {@code file}. Blocks. */
@@ -203,13 +213,12 @@ public final class DiskProbe {
 
     /** Never blocks. */
     public Optional<Problem> problem() {
-        if (lacksInodes && toAccept == null) {
-            return Optional.of(Code.DISK_FULL.problem("The disk of " + root
-                    + " has run out of inodes, so this node accepts no new file: delete some files"));
+        if (toAccept == null) {
+            return Optional.ofNullable(full);
         }
         String sentence = "The storage root " + root + " is not the one that this node had before. If its volume is"
                 + " not mounted, save this node's files, stop the node and mount the volume. Otherwise accept"
                 + " this root (" + Hints.ACCEPT_MANIFEST + ")";
-        return toAccept == null ? Optional.empty() : Optional.of(Code.ROOT_REPLACED.problem(sentence));
+        return Optional.of(Code.ROOT_REPLACED.problem(sentence));
     }
 }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.filereplication.FilePath;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
+import io.filereplication.disk.Disk.Space;
 import io.filereplication.pull.PullerStats;
 import java.io.IOException;
 import java.lang.reflect.Proxy;
@@ -85,6 +86,18 @@ final class DiskProbeTest {
 
     private Path idOfRoot() {
         return root.resolve(FilePath.RESERVED_SEGMENT).resolve("root-id");
+    }
+
+    /** A full XFS creates no file, although it has inodes and reports some free kilobytes. */
+    @Test
+    void theInodesAreBlamedOnlyIfTheDiskHasFreeBytes() {
+        assertThat(DiskProbe.cannotCreateFile(root, new Space(200 << 10, 1 << 30)))
+                .asString()
+                .contains(" is full")
+                .doesNotContain("inodes");
+        assertThat(DiskProbe.cannotCreateFile(root, new Space(100 << 20, 1 << 30)))
+                .asString()
+                .contains("has run out of inodes");
     }
 
     @Test

@@ -141,6 +141,7 @@ public final class LocalDisk implements Disk {
      */
     public static LocalDisk open(Path directory, ReadAccess readers, Consumer<String> warnings)
             throws StorageException {
+        Shortages.load();
         DirectoryLock lock = null;
         try {
             RootChecks.platform(directory);
@@ -192,7 +193,7 @@ public final class LocalDisk implements Disk {
         if (!inodes.admits() && isFree(name)) {
             throw new StorageException(
                     StorageException.Kind.NO_ROOM,
-                    "Cannot create " + place(name) + ": No space left on device, which keeps its last inodes for Raft");
+                    "Cannot create " + place(name) + ": No space left on device, and the rest is kept for Raft");
         }
     }
 
@@ -813,16 +814,10 @@ public final class LocalDisk implements Disk {
                 cause);
     }
 
-    /**
-     * Only the exception's message reveals exhausted inodes and quotas. The message depends on the locale, so the free
-     * space is checked too.
-     */
+    /** The free space counts too, because {@link Shortages} cannot know every text. */
     private boolean isFull(long bytesNeeded, IOException failure) {
-        String reason = reason(failure);
         try {
-            return reason.contains("No space left")
-                    || reason.contains("quota exceeded")
-                    || store.getUsableSpace() < bytesNeeded;
+            return Shortages.isOfSpace(failure) || store.getUsableSpace() < bytesNeeded;
         } catch (IOException e) {
             failure.addSuppressed(e);
             return false;
