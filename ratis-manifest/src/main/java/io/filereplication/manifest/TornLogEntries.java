@@ -1,15 +1,17 @@
 package io.filereplication.manifest;
 
+import io.filereplication.disk.Shortages;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.workaround.LogSegments;
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.util.OptionalLong;
+import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -41,13 +43,16 @@ public final class TornLogEntries {
     private static final int SECTOR_BYTES = 512;
 
     private static final int CHECKSUM_BYTES = 4;
+    private static final int REWRITE_CHUNK_BYTES = 64 << 10;
+    private static final int BYTES_FOR_START = 8 << 20;
 
     private TornLogEntries() {}
 
     /**
      * Removes torn entries from the end of a group's log, and makes the others durable, because the previous process
-     * may have been killed before its fsync. Also redoes a rename of a log segment that was lost in the power failure.
-     * Call this in {@code StateMachine.initialize}: Ratis has locked the storage then, and has not read the log.
+     * may have been killed before its fsync, or that fsync may have failed. Also redoes a rename of a log segment that
+     * was lost in the power failure. Call this in {@code StateMachine.initialize}: Ratis has locked the storage then,
+     * and has not read the log.
      */
     public static void remove(RaftServer server, RaftStorage storage) throws IOException {
         remove(storage, limit(server), messages(server));
@@ -66,10 +71,10 @@ public final class TornLogEntries {
             return;
         }
         for (LogSegmentPath segment : LogSegmentPath.getLogSegmentPaths(storage)) {
-            OptionalLong unreadable = firstUnreadable(segment, limit(server));
-            if (unreadable.isPresent()) {
+            Intact intact = intact(segment, limit(server));
+            if (!intact.isAll()) {
                 throw new IOException(
-                        "The log segment " + segment.getPath() + " is damaged after byte " + unreadable.getAsLong()
+                        "The log segment " + segment.getPath() + " is damaged after byte " + intact.bytes()
                                 + ". " + storage.getLogCorruptionPolicy()
                                 + " does not apply to the files, because no other voter has their"
                                 + " later changes. Restore a backup. To give these changes up instead, copy the storage root to a safe"
@@ -93,34 +98,74 @@ public final class TornLogEntries {
 
     /** {@code limit} is the size of the largest possible entry. */
     static void remove(RaftStorage storage, SizeInBytes limit, NodeLog messages) throws IOException {
-        for (LogSegmentPath segment : LogSegmentPath.getLogSegmentPaths(storage)) {
+        List<LogSegmentPath> open = LogSegmentPath.getLogSegmentPaths(storage).stream()
+                .filter(segment ->
+                        String.valueOf(segment.getPath().getFileName()).startsWith("log_inprogress_"))
+                .toList();
+        for (LogSegmentPath segment : open) {
             Path file = segment.getPath();
-            if (String.valueOf(file.getFileName()).startsWith("log_inprogress_")) {
-                try (FileChannel log = FileChannel.open(file, StandardOpenOption.READ, StandardOpenOption.WRITE)) {
-                    OptionalLong unreadable = firstUnreadable(segment, limit);
-                    if (unreadable.isPresent() && isTorn(log, unreadable.getAsLong())) {
-                        messages.warn(
-                                LOG,
-                                "removes the entries after byte {} of {}, whose write was interrupted",
-                                unreadable.getAsLong(),
-                                file);
-                        log.truncate(unreadable.getAsLong());
-                    }
-                    log.force(true);
+            try (FileChannel log = FileChannel.open(file, StandardOpenOption.READ, StandardOpenOption.WRITE)) {
+                Intact intact = intact(segment, limit);
+                if (!intact.isAll() && isTorn(log, intact.bytes())) {
+                    messages.warn(
+                            LOG,
+                            "removes the entries after byte {} of {}, whose write was interrupted",
+                            intact.bytes(),
+                            file);
+                    log.truncate(intact.bytes());
+                }
+                log.force(true);
+                // Only a power loss leaves several open segments. It has emptied the cache, and LogSegments needs their
+                // modification times.
+                if (open.size() == 1 && !rewrite(log, intact.bytes(), file)) {
+                    messages.warn(
+                            LOG,
+                            "lacks the space to write {} again. If the log had failed before this start, free some"
+                                    + " space and restart this node before you reboot its machine",
+                            file);
                 }
             }
         }
     }
 
-    /** Returns the position of the first entry that Ratis cannot read; empty if it can read all. */
-    private static OptionalLong firstUnreadable(LogSegmentPath segment, SizeInBytes limit) {
+    /**
+     * Writes the first {@code bytes} of the log again. After a failed fsync, Linux marks the pages clean, so they can
+     * be read until the next reboot although no fsync writes them.
+     *
+     * @return false if the disk lacks space. A file system that copies on write needs some, and the rest of the start
+     *     must still find space
+     */
+    private static boolean rewrite(FileChannel log, long bytes, Path file) throws IOException {
+        if (file.toFile().getUsableSpace() < bytes + BYTES_FOR_START) {
+            return false;
+        }
+        ByteBuffer chunk = ByteBuffer.allocate(REWRITE_CHUNK_BYTES);
+        try {
+            long position = 0;
+            while (position < bytes && log.read(chunk.clear(), position) > 0) {
+                position += log.write(chunk.flip(), position);
+            }
+            log.force(true);
+            return true;
+        } catch (IOException e) {
+            if (Shortages.isOfSpace(e)) {
+                return false;
+            }
+            throw e;
+        }
+    }
+
+    /** The entries at the start of a segment that Ratis can read: where they end, and whether they are all. */
+    private record Intact(long bytes, boolean isAll) {}
+
+    private static Intact intact(LogSegmentPath segment, SizeInBytes limit) {
         AtomicLong end = new AtomicLong(SegmentedRaftLogFormat.getHeaderLength());
         try {
             LogSegments.read(segment, limit, entry -> end.addAndGet(bytes(entry)));
-            return OptionalLong.empty();
+            return new Intact(end.get(), true);
         } catch (IOException e) {
             LOG.debug("{} has an entry that cannot be read, at byte {}", segment.getPath(), end, e);
-            return OptionalLong.of(end.get());
+            return new Intact(end.get(), false);
         }
     }
 

@@ -29,6 +29,7 @@ import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.protocol.exceptions.ChecksumException;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.ExitUtils;
@@ -235,6 +236,9 @@ final class OwnedServer {
         } catch (CompletionException e) {
             // Ratis loads the log and the snapshot on another thread.
             String reason = Reasons.unwrap(e) instanceof IOException ? Reasons.of(e) : Reasons.ofRoot(e);
+            if (Reasons.root(e) instanceof ChecksumException) {
+                reason += " See \"A Raft directory is damaged\" in the runbook";
+            }
             throw FullDisk.explainEmptiedTerms(new IOException(reason, e), server.getProperties());
         }
     }

@@ -93,6 +93,8 @@ public final class ManifestSyncs {
             Path file = writeLog(trace, "log_inprogress_0", 0);
             trace.of(() -> TornLogEntries.remove(storage, LIMIT, LOG)).is("""
                     fsync current/log_inprogress_0
+                    write current/log_inprogress_0
+                    fsync current/log_inprogress_0
                     """);
 
             // The second sector of the entry was not written.
@@ -101,6 +103,8 @@ public final class ManifestSyncs {
             Files.write(file, torn);
             trace.of(() -> TornLogEntries.remove(storage, LIMIT, LOG)).is("""
                     truncate current/log_inprogress_0
+                    fsync current/log_inprogress_0
+                    write current/log_inprogress_0
                     fsync current/log_inprogress_0
                     """);
         }
