@@ -13,8 +13,7 @@ import java.util.List;
  * counts once, whichever methods the application overrides, and a switch is queued or dropped as a whole. Later events
  * are dropped until the application has drained the queue, and {@link #onMissed} then reports how many. When the node
  * closes, queued events are dropped and no callback begins afterwards. {@code close()} neither interrupts nor awaits a
- * running callback. The next start does not report these events, not even through {@link #onMissed}, so compare
- * {@link FileReplication#list} with your own state when the node becomes ready.
+ * running callback. The next start calls {@link #onMissed} in their place.
  */
 public interface FileEvents {
     /**
@@ -62,9 +61,12 @@ public interface FileEvents {
     default void onReadinessChanged(boolean ready) {}
 
     /**
-     * {@code count} events were dropped just before this one, because the application was too slow. A switch counts as
-     * one event for each of its files. State that the application derived from events may be wrong. The application
-     * should read the files and {@code fullyCaughtUp()} again.
+     * Events may have been dropped, so state that the application derived from events may be wrong. The application
+     * should read the files and {@code fullyCaughtUp()} again. Called after the application was too slow, and after
+     * each start with stored data, once the node is ready.
+     *
+     * @param count the number of events that this process has dropped, so usually 0 after a start. A switch counts as
+     *     one event for each of its files
      */
     default void onMissed(long count) {}
 }

@@ -171,6 +171,7 @@ public final class GroupFiles {
         boolean usesRelays = originFirst.equals(resolver);
 
         // Pull: brings each file of the manifest into the store.
+        boolean hasJournal = store.journaled() != null || store.distrust() != null;
         puller = host.own(new Puller(
                 settings.pull(),
                 wrappers.pulledManifest(manifest),
@@ -179,6 +180,7 @@ public final class GroupFiles {
                         fetcher, resolver, peers.withDisks(), usesRelays ? routes : null, settings.buffers())),
                 new PullerHost(
                         wrappers.opened(log.writer().opened()),
+                        () -> hasJournal || log.writer().replacedFormat() > 0,
                         settings.events(),
                         host.events(),
                         scheduler,

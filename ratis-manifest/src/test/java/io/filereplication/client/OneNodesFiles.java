@@ -133,7 +133,8 @@ public final class OneNodesFiles implements AutoCloseable {
                 log.manifest,
                 local,
                 peers,
-                new PullerHost(writer.opened(), FileEvents.NONE, Runnable::run, time, CLOCK, new Random(1)));
+                new PullerHost(
+                        writer.opened(), () -> false, FileEvents.NONE, Runnable::run, time, CLOCK, new Random(1)));
         log.manifest.addListener(puller);
         WriteQuorum holders = new WriteQuorum(
                 SELF,

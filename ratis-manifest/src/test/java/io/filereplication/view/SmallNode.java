@@ -101,7 +101,7 @@ final class SmallNode implements AutoCloseable {
                 log.manifest,
                 store,
                 new PullerPeers(new Peer(), (origin, path) -> List.of(PEER), () -> Set.of(SELF, PEER)),
-                new PullerHost(opened, FileEvents.NONE, Runnable::run, time, clock, new Random(1)));
+                new PullerHost(opened, () -> false, FileEvents.NONE, Runnable::run, time, clock, new Random(1)));
         followers = new ViewFollowers(
                 new ViewFollowers.Node(log.manifest, store, puller, Optional::empty),
                 new Callbacks(time::execute),

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.Executor;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -43,6 +44,7 @@ public final class Announcements {
     private boolean isDelivering;
     private volatile boolean closed;
     private boolean announcedReady;
+    private BooleanSupplier isRestart = () -> false;
 
     /** {@code executor} runs the calls of {@code events}. */
     @Internal
@@ -50,6 +52,14 @@ public final class Announcements {
         this.events = events;
         this.executor = executor;
         this.log = log;
+    }
+
+    /**
+     * Lets {@code onMissed} follow the first readiness if {@code isRestart} is true then, because an earlier process
+     * may have dropped events. Call this before the first event.
+     */
+    void reportMissedIf(BooleanSupplier isRestart) {
+        this.isRestart = isRestart;
     }
 
     /**
@@ -100,7 +110,15 @@ public final class Announcements {
         }
         if (events != FileEvents.NONE) {
             add(new Event(1, () -> call("onReadinessChanged", ready, () -> events.onReadinessChanged(ready))));
+            if (isRestart.getAsBoolean()) {
+                add(missedEvent(0)); // a full queue drops this event, but then has its own
+            }
+            isRestart = () -> false;
         }
+    }
+
+    private Event missedEvent(long count) {
+        return new Event(0, () -> call("onMissed", count, () -> events.onMissed(count)));
     }
 
     /**
@@ -160,9 +178,8 @@ public final class Announcements {
         if (next != null) {
             waitingFiles -= next.files();
         } else if (missed > 0 && !closed) {
-            long count = missed;
+            next = missedEvent(missed);
             missed = 0;
-            next = new Event(0, () -> call("onMissed", count, () -> events.onMissed(count)));
         }
         isDelivering = next != null;
         return next;

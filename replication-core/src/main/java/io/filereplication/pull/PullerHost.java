@@ -7,6 +7,7 @@ import java.time.InstantSource;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.function.BooleanSupplier;
 import java.util.random.RandomGenerator;
 
 /**
@@ -16,6 +17,8 @@ import java.util.random.RandomGenerator;
  *     manifest shows everything that was committed before this process started, and proposals of earlier processes of
  *     this node can no longer take effect. Until then the puller publishes and removes nothing. May complete on the
  *     apply thread. Never fails; if the node closes first, it never completes
+ * @param isRestart true if an earlier process has used the files or the log, and may have dropped events. Called after
+ *     {@code opened}
  * @param events the application's event listener
  * @param eventThread runs the calls of {@code events}, which may block forever, so it must not use the scheduler's
  *     threads. Accepts every task until the puller is closed
@@ -27,6 +30,7 @@ import java.util.random.RandomGenerator;
 @Internal
 public record PullerHost(
         CompletableFuture<Void> opened,
+        BooleanSupplier isRestart,
         FileEvents events,
         Executor eventThread,
         Scheduler scheduler,
@@ -35,6 +39,7 @@ public record PullerHost(
     @Internal
     public PullerHost {
         Objects.requireNonNull(opened, "opened");
+        Objects.requireNonNull(isRestart, "isRestart");
         Objects.requireNonNull(events, "events");
         Objects.requireNonNull(eventThread, "eventThread");
         Objects.requireNonNull(scheduler, "scheduler");

@@ -55,6 +55,7 @@ final class OneNode implements AutoCloseable {
     long begunMillis = 1_700_000_000_000L;
 
     final Puller puller;
+    private boolean isRestart;
 
     OneNode() {
         this(settings -> settings);
@@ -73,7 +74,14 @@ final class OneNode implements AutoCloseable {
                 manifest,
                 files.files(),
                 new PullerPeers(fetcher, (origin, path) -> resolver.apply(path), this::members),
-                new PullerHost(opened, new EventRecorder(), Runnable::run, scheduler, this::wallClock, new Random(7)));
+                new PullerHost(
+                        opened,
+                        () -> isRestart,
+                        new EventRecorder(),
+                        Runnable::run,
+                        scheduler,
+                        this::wallClock,
+                        new Random(7)));
         manifest.listener(puller);
     }
 
@@ -97,6 +105,7 @@ final class OneNode implements AutoCloseable {
     OneNode beforeReplay(UnaryOperator<PullerConfig.Builder> settings) {
         close();
         OneNode next = new OneNode(settings, files.disk.kill());
+        next.isRestart = true;
         next.begunMillis = wallClock().toEpochMilli();
         next.manifest.history(manifest.history());
         next.manifest.round(manifest.round());
@@ -207,6 +216,11 @@ final class OneNode implements AutoCloseable {
         @Override
         public void onReadinessChanged(boolean ready) {
             events.add("ready " + ready);
+        }
+
+        @Override
+        public void onMissed(long count) {
+            events.add("missed " + count);
         }
     }
 }

@@ -26,6 +26,7 @@ import java.util.Map;
 import java.util.Random;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -108,6 +109,38 @@ class OwnPullerTest {
             sent.put(B, content);
             scheduler.advance(Duration.ofMinutes(30));
             assertThat(root.resolve(PATH.value())).hasBinaryContent(content);
+        }
+    }
+
+    @Test
+    void onMissedFollowsEachOpeningOfAUsedDirectory() throws Exception {
+        for (int start = 0; start < 2; start++) {
+            CompletableFuture<Long> missed = new CompletableFuture<>();
+            CompletableFuture<Void> isLost = new CompletableFuture<>();
+            FileEvents events = new FileEvents() {
+                @Override
+                public void onMissed(long count) {
+                    missed.complete(count);
+                }
+
+                @Override
+                public void onReadinessChanged(boolean ready) {
+                    if (!ready) {
+                        isLost.complete(null);
+                    }
+                }
+            };
+            ManualScheduler time = new ManualScheduler();
+            PullerPeers peers = new PullerPeers(fetcher, (origin, path) -> List.of(), Set::of);
+            try (Puller puller = Puller.open(config().build(), manifest, root, peers, events, time)) {
+                puller.start();
+                time.runAll();
+                puller.followsLog(false); // its event follows all earlier ones
+                time.runAll();
+
+                assertThat(isLost).succeedsWithin(Duration.ofMinutes(1));
+                assertThat(missed.getNow(null)).isEqualTo(start == 0 ? null : 0L);
+            }
         }
     }
 

@@ -127,6 +127,7 @@ class PullerThreadsTest {
     private PullerHost host(FileEvents events) {
         return new PullerHost(
                 CompletableFuture.completedFuture(null),
+                () -> false,
                 events,
                 Runnable::run,
                 scheduler,
