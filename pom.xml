@@ -54,7 +54,7 @@
     <publish.security />
 
     <!-- run time -->
-    <bouncycastle.version>1.86</bouncycastle.version>
+    <bouncycastle.version>1.87</bouncycastle.version>
     <jspecify.version>1.0.1</jspecify.version>
     <!-- The oldest release that we support: that of Spring Boot 3.5. -->
     <micrometer.version>1.15.12</micrometer.version>

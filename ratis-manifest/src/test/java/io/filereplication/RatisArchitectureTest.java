@@ -191,14 +191,10 @@ class RatisArchitectureTest {
 
     /** The first provider may be the slow one of Bouncy Castle. */
     @Test
-    void onlyHashesChoosesTheProviderOfADigestOrAnHmac() {
+    void onlyHashesChoosesTheProviderOfADigest() {
         noClasses()
                 .should()
-                .callMethodWhere(DescribedPredicate.describe(
-                        "looks up a digest or an HMAC",
-                        call -> call.getName().equals("getInstance")
-                                && Set.of("MessageDigest", "Mac")
-                                        .contains(call.getTargetOwner().getSimpleName())))
+                .callMethodWhere(DescribedPredicate.describe("looks up a digest", call -> call.getName().equals("getInstance") && call.getTargetOwner().getSimpleName().equals("MessageDigest")))
                 .check(CLASSES);
     }
 

@@ -6,7 +6,11 @@ import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 
 /** Strict UTF-8 encoding and decoding. Rejects malformed text, which {@link String#getBytes} would replace silently. */
-final class Utf8 {
+@Internal
+public final class Utf8 {
+    /** Some editors begin a file with this invisible character. */
+    public static final String BYTE_ORDER_MARK = "\ufeff";
+
     private static final int MAX_PRINTED = 200;
 
     private Utf8() {}
@@ -39,6 +43,11 @@ final class Utf8 {
                 .newDecoder()
                 .decode(ByteBuffer.wrap(bytes))
                 .toString();
+    }
+
+    /** Removes the {@link #BYTE_ORDER_MARK} at the start of {@code text}, if there is one. */
+    public static String withoutByteOrderMark(String text) {
+        return text.startsWith(BYTE_ORDER_MARK) ? text.substring(1) : text;
     }
 
     /**

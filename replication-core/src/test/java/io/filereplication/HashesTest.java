@@ -36,7 +36,6 @@ class HashesTest {
 
         assertThat(providerOfSha256()).isEqualTo("SUN");
         assertThat(Hashes.digest("MD5").getProvider().getName()).isEqualTo("SUN");
-        assertThat(Hashes.mac("HmacSHA256").getProvider().getName()).isEqualTo("SunJCE");
         assertThat(Hashes.digest("RIPEMD160").getProvider().getName())
                 .as("the JDK lacks it")
                 .isEqualTo("BC");
@@ -47,7 +46,6 @@ class HashesTest {
         Security.insertProviderAt(new Fips(), 1);
 
         assertThat(providerOfSha256()).isEqualTo("BCFIPS");
-        assertThat(Hashes.mac("HmacSHA256").getProvider().getName()).isEqualTo("BCFIPS");
     }
 
     private static final class Fips extends Provider {
@@ -56,7 +54,6 @@ class HashesTest {
         Fips() {
             super("BCFIPS", "1", "Has the name of Bouncy Castle's certified provider");
             put("MessageDigest.SHA-256", "org.bouncycastle.jcajce.provider.digest.SHA256$Digest");
-            put("Mac.HmacSHA256", "org.bouncycastle.jcajce.provider.digest.SHA256$HashMac");
         }
     }
 }

@@ -1,5 +1,6 @@
 package io.filereplication.s3;
 
+import io.filereplication.Utf8;
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
 import java.nio.file.FileSystemException;
@@ -165,7 +166,8 @@ final class KeysFile {
         Map<Integer, Map<String, Setting>> profilesByLine = new LinkedHashMap<>();
         Map<String, Setting> profile = null;
         int number = 0;
-        for (String line : text.replace("\ufeff", "").lines().map(String::strip).toList()) {
+        // A file that was put together from other files can have a byte order mark anywhere.
+        for (String line : text.replace(Utf8.BYTE_ORDER_MARK, "").lines().map(String::strip).toList()) {
             number++;
             if (line.isEmpty() || line.startsWith("#") || line.startsWith(";")) {
                 continue;

@@ -8,6 +8,7 @@ import io.filereplication.Hashes;
 import io.filereplication.Sha256;
 import io.filereplication.s3.S3Exception.Code;
 import java.security.InvalidKeyException;
+import java.security.NoSuchAlgorithmException;
 import java.security.MessageDigest;
 import java.time.DateTimeException;
 import java.time.Duration;
@@ -49,7 +50,7 @@ final class Signature {
             .withZone(ZoneOffset.UTC);
     private static final Pattern CREDENTIAL = Pattern.compile("([^/]+)/((\\d{8})/[^/]*/s3/aws4_request)");
     private static final Pattern BLANKS = Pattern.compile("[ \t]+");
-    private static final ThreadLocal<Mac> MAC = ThreadLocal.withInitial(() -> Hashes.mac("HmacSHA256"));
+    private static final ThreadLocal<Mac> MAC = ThreadLocal.withInitial(Signature::newMac);
 
     /** The signed description of the body: its SHA-256, or the name of its form. */
     final String payload;
@@ -270,6 +271,14 @@ final class Signature {
 
     private static String sha256(String text) {
         return HEX.formatHex(Sha256.newDigest().digest(text.getBytes(ISO_8859_1)));
+    }
+
+    private static Mac newMac() {
+        try {
+            return Mac.getInstance("HmacSHA256");
+        } catch (NoSuchAlgorithmException e) {
+            throw new IllegalStateException("This Java has no HmacSHA256", e);
+        }
     }
 
     static byte[] hmac(byte[] key, String text) {

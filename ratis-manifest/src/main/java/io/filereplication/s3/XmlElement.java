@@ -3,6 +3,7 @@ package io.filereplication.s3;
 import static io.filereplication.s3.S3Exception.quote;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.filereplication.Utf8;
 import io.filereplication.s3.S3Exception.Code;
 import java.io.StringReader;
 import java.nio.ByteBuffer;
@@ -47,7 +48,7 @@ record XmlElement(String name, String text, List<XmlElement> children) {
                 throw malformed("it has a DTD", root);
             }
             XMLStreamReader reader = factory.createXMLStreamReader(
-                    new StringReader(text.startsWith("\ufeff") ? text.substring(1) : text));
+                    new StringReader(Utf8.withoutByteOrderMark(text)));
             reader.nextTag();
             XmlElement element = read(reader, 1, new AtomicInteger(), root);
             while (reader.hasNext()) {

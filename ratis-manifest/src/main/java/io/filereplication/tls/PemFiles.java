@@ -3,7 +3,7 @@ package io.filereplication.tls;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import java.io.ByteArrayInputStream;
-import java.nio.ByteBuffer;
+import java.io.IOException;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
 import java.security.PrivateKey;
@@ -21,19 +21,22 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.bouncycastle.asn1.ASN1InputStream;
+import org.bouncycastle.asn1.ASN1Sequence;
+import org.bouncycastle.asn1.pkcs.PrivateKeyInfo;
+import org.bouncycastle.asn1.x509.AlgorithmIdentifier;
+import org.bouncycastle.asn1.x509.SubjectPublicKeyInfo;
 
 /**
  * Reads keys and certificates for the nodes and the S3 endpoint, as {@code openssl}, certbot and cert-manager write
  * them. Other blocks and text in a file are ignored.
  */
 public final class PemFiles {
-    private static final Pattern KEY = Pattern.compile("-BEGIN (?:RSA |EC )?PRIVATE KEY-+([^-]+)-+END");
-    /** Skips a certificate that is commented out with {@code #} or {@code ;}. */
-    private static final Pattern CERTIFICATE = Pattern.compile("-BEGIN [^-]*CERTIFICATE-+([^-#;]+)-+END");
+    /** Skips a block that is commented out with {@code #} or {@code ;}. */
+    private static final String CONTENT = "-+([^-#;]+)-+END";
 
-    private static final int OCTET_STRING = 0x04;
-    private static final int SEQUENCE = 0x30;
-    private static final byte[] VERSION_0 = {2, 1, 0};
+    private static final Pattern KEY = Pattern.compile("-BEGIN (?:RSA |EC )?PRIVATE KEY" + CONTENT);
+    private static final Pattern CERTIFICATE = Pattern.compile("-BEGIN [^-]*CERTIFICATE" + CONTENT);
 
     private PemFiles() {}
 
@@ -105,38 +108,23 @@ public final class PemFiles {
         if (!block.find()) {
             throw new GeneralSecurityException("there is no key without a password; 'openssl pkey' removes a password");
         }
-        byte[] key = Base64.getMimeDecoder().decode(block.group(1));
-        if (!isPkcs8(key)) {
-            key = der(SEQUENCE, VERSION_0, firstElement(certified.getEncoded()), der(OCTET_STRING, key));
-        }
+        byte[] key = asPkcs8(Base64.getMimeDecoder().decode(block.group(1)), certified);
         return KeyFactory.getInstance(certified.getAlgorithm()).generatePrivate(new PKCS8EncodedKeySpec(key));
     }
 
-    /** Only in PKCS #8 does a sequence follow the version. The block's label can be wrong. */
-    private static boolean isPkcs8(byte[] key) {
-        int afterVersion = key.length < 2 ? key.length : contentStart(key) + VERSION_0.length;
-        return afterVersion < key.length && key[afterVersion] == SEQUENCE;
-    }
-
-    private static int contentStart(byte[] sequence) {
-        return 2 + (sequence[1] < 0 ? sequence[1] & 0x7f : 0);
-    }
-
-    /** The first element of a public key names the algorithm, and has fewer than 128 bytes. */
-    private static byte[] firstElement(byte[] sequence) {
-        int start = contentStart(sequence);
-        return Arrays.copyOfRange(sequence, start, start + 2 + (sequence[start + 1] & 0x7f));
-    }
-
-    private static byte[] der(int tag, byte[]... parts) {
-        int length = Arrays.stream(parts).mapToInt(part -> part.length).sum();
-        int lengthBytes = length < 0x80 ? 0 : length < 0x100 ? 1 : 2;
-        ByteBuffer out = ByteBuffer.allocate(2 + lengthBytes + length);
-        out.put((byte) tag).put((byte) (lengthBytes == 0 ? length : 0x80 | lengthBytes));
-        for (int i = lengthBytes - 1; i >= 0; i--) {
-            out.put((byte) (length >> (8 * i)));
+    private static byte[] asPkcs8(byte[] key, PublicKey certified) throws GeneralSecurityException {
+        try (ASN1InputStream in = new ASN1InputStream(key)) {
+            if (!(in.readObject() instanceof ASN1Sequence fields) || fields.size() < 2) {
+                throw new GeneralSecurityException("the key is malformed");
+            }
+            // Only in PKCS #8 does a sequence follow the version. The block's label can be wrong.
+            if (fields.getObjectAt(1) instanceof ASN1Sequence) {
+                return key;
+            }
+            AlgorithmIdentifier algorithm = SubjectPublicKeyInfo.getInstance(certified.getEncoded()).getAlgorithm();
+            return new PrivateKeyInfo(algorithm, fields).getEncoded();
+        } catch (IOException | IllegalArgumentException | IllegalStateException e) {
+            throw new GeneralSecurityException("the key is malformed", e);
         }
-        Arrays.stream(parts).forEach(out::put);
-        return out.array();
     }
 }

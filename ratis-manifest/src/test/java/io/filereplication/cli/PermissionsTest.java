@@ -132,7 +132,7 @@ class PermissionsTest {
             assertThat(registered.out()).contains("1 file is newly registered, 4 could not be registered");
             assertThat(List.of(verified.out(), registered.out()))
                     .allSatisfy(out -> assertThat(out)
-                            .contains("chmod u+rwx '" + closed.toRealPath(), "chmod u+rwx '" + listable.toRealPath())
+                            .contains("chmod u+rwx " + closed.toRealPath(), "chmod u+rwx " + listable.toRealPath())
                             .contains("walk/back\\slash", "walk/latin\uFFFD"));
         } finally {
             chmod(closed, 0700);
@@ -179,7 +179,7 @@ class PermissionsTest {
 
         assertThat(refused.code()).isEqualTo(ExitCode.NOT_FOUND.number());
         assertThat(refused.out())
-                .contains("chown root '" + secret.toRealPath(), "chown -R root '" + directory.toRealPath());
+                .contains("chown root " + secret.toRealPath(), "chown -R root " + directory.toRealPath());
         assertThat(ask("ls", "foreign/").out()).isEmpty();
     }
 

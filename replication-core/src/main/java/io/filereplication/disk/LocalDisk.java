@@ -1,5 +1,6 @@
 package io.filereplication.disk;
 
+import io.filereplication.log.Hints;
 import io.filereplication.StorageException;
 import io.filereplication.log.Closer;
 import java.io.File;
@@ -371,7 +372,7 @@ public final class LocalDisk implements Disk {
 
     /** A command that a user can paste into a shell. */
     private static String command(String start, Path path) {
-        return "\"" + start + " '" + path.toString().replace("'", "'\\''") + "'\"";
+        return "\"" + start + " " + Hints.forShell(path.toString()) + "\"";
     }
 
     @Override

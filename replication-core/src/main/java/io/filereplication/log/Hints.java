@@ -1,5 +1,8 @@
 package io.filereplication.log;
 
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
 /**
  * The phrases with which the library's messages name a way out in the terms of the API. For an operator, the class
  * {@code Advice} replaces each with a command of {@code fr}.
@@ -19,4 +22,11 @@ public final class Hints {
     public static final String ACCEPT_MANIFEST = "acceptManifestAsync";
 
     private Hints() {}
+
+    /** Joins the words of a command, and quotes them if necessary, so that a user can paste them into a shell. */
+    public static String forShell(String... words) {
+        return Stream.of(words)
+                .map(word -> word.matches("[\\w./:-]+") ? word : "'" + word.replace("'", "'\\''") + "'")
+                .collect(Collectors.joining(" "));
+    }
 }

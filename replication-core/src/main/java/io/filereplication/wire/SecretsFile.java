@@ -1,5 +1,6 @@
 package io.filereplication.wire;
 
+import io.filereplication.Utf8;
 import io.filereplication.NodeId;
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
@@ -32,7 +33,6 @@ final class SecretsFile {
     private static final Logger LOG = LoggerFactory.getLogger(SecretsFile.class);
     private static final long POLL_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1);
     private static final long MAX_BYTES = 64 * 1024;
-    private static final String BYTE_ORDER_MARK = "\ufeff";
     private static final String RAW_KEY_ID = "default";
 
     final Path path;
@@ -169,7 +169,7 @@ final class SecretsFile {
             throw new IOException("There are " + secrets.size() + " secrets in " + where
                     + ", but there must be between 1 and " + MAX_SECRETS);
         }
-        if (lines.get(0).startsWith(BYTE_ORDER_MARK)) {
+        if (lines.get(0).startsWith(Utf8.BYTE_ORDER_MARK)) {
             LOG.warn(
                     "The secret in {} begins with an invisible byte order mark, which is part of the secret. Members"
                             + " that have the same text without the mark reject this node. In that case, save it as UTF-8"
@@ -187,7 +187,7 @@ final class SecretsFile {
         List<String> meaningful =
                 text.lines().map(String::strip).filter(SecretsFile::means).toList();
         boolean isBareSecret = meaningful.size() == 1 && meaningful.get(0).indexOf(':') < 0;
-        return text.startsWith(BYTE_ORDER_MARK) && !isBareSecret ? text.substring(1) : text;
+        return isBareSecret ? text : Utf8.withoutByteOrderMark(text);
     }
 
     private static ClusterSecret parseLine(String line) {

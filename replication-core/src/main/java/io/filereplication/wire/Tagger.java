@@ -2,7 +2,7 @@ package io.filereplication.wire;
 
 import io.filereplication.Hashes;
 import java.nio.ByteBuffer;
-import java.security.InvalidKeyException;
+import java.security.GeneralSecurityException;
 import java.security.MessageDigest;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
@@ -16,11 +16,11 @@ final class Tagger {
 
     Tagger(SecretKeySpec key) {
         this.key = key;
-        this.mac = Hashes.mac(ALGORITHM);
         try {
+            this.mac = Mac.getInstance(ALGORITHM);
             mac.init(key);
-        } catch (InvalidKeyException e) {
-            throw new IllegalStateException("This Java rejects a key for " + ALGORITHM, e);
+        } catch (GeneralSecurityException e) {
+            throw new IllegalStateException("This Java has no " + ALGORITHM + ", or rejects the key", e);
         }
     }
 

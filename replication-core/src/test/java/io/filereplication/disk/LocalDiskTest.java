@@ -72,7 +72,7 @@ final class LocalDiskTest extends DiskContract {
             AutoCloseable denial = denyAccess(disk, "d");
             try (denial) {
                 assertThatThrownBy(() -> disk.stat("d/e/a"))
-                        .hasMessageContaining("chmod u+rwx '" + root().toRealPath() + "/d'");
+                        .hasMessageContaining("chmod u+rwx " + root().toRealPath() + "/d\"");
             }
         }
     }

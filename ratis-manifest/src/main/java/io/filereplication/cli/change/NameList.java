@@ -1,5 +1,6 @@
 package io.filereplication.cli.change;
 
+import io.filereplication.Utf8;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.Spool.Sink;
@@ -123,8 +124,7 @@ public final class NameList {
             throw ExitCode.USAGE.because("The list has more than " + MAX_NAMES + " names: split it");
         }
         String text = new String(name, 0, length, StandardCharsets.UTF_8);
-        // Editors of Windows begin a file with a byte order mark.
-        text = number == 1 && text.startsWith("\uFEFF") ? text.substring(1) : text;
+        text = number == 1 ? Utf8.withoutByteOrderMark(text) : text;
         text = hasLines && BLANK.matcher(text).matches() ? "" : text;
         if (hasLines && warnings < MAX_WARNINGS && PADDED.matcher(text).find()) {
             String warning = "Warning: line " + number + " of " + list + ", <" + text + ">, has quotes or spaces that"

@@ -133,13 +133,6 @@ public final class ArgumentCheck {
         }
     }
 
-    /** Joins and quotes arguments, so that a user can paste them into a shell. */
-    public static String forShell(List<String> arguments) {
-        return arguments.stream()
-                .map(word -> word.matches("[\\w./:-]+") ? word : "'" + word.replace("'", "'\\''") + "'")
-                .collect(Collectors.joining(" "));
-    }
-
     /** Parses a size such as {@code 20MB} or {@code 1.5GiB}. */
     public static long bytes(String text) {
         try {

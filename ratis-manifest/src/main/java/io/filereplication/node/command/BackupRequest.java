@@ -1,5 +1,6 @@
 package io.filereplication.node.command;
 
+import io.filereplication.log.Hints;
 import io.filereplication.FileEntry;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FileReplication.View;
@@ -95,16 +96,10 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
                     "No backup was made in " + backups + ": " + Reasons.of(e)
                             + (Files.isWritable(backups)
                                     ? ". The next backup continues this one. If the disk is full, first free space, for example with: fr backup "
-                                            + quoted(backups.toString()) + " --prune --prefix " + quoted(prefix)
-                                            + " --keep N"
+                                            + Hints.forShell(backups.toString(), "--prune", "--prefix", prefix, "--keep", "N")
                                     : ". Make that directory writable for the node, or name another"),
                     e);
         }
-    }
-
-    /** Quotes an argument for a shell. */
-    private static String quoted(String argument) {
-        return "'" + argument.replace("'", "'\\''") + "'";
     }
 
     /** The files of this node. A lost connection cancels the backup. */

@@ -1,5 +1,6 @@
 package io.filereplication.node.config;
 
+import io.filereplication.Utf8;
 import io.filereplication.config.NodeKeys;
 import io.filereplication.config.SettingText;
 import io.filereplication.node.control.CommandFailure;
@@ -34,7 +35,6 @@ public final class NodeProperties {
     public static final String FILE_NAME = "node.properties";
 
     private static final Logger LOG = LoggerFactory.getLogger(NodeProperties.class);
-    private static final String BYTE_ORDER_MARK = "\ufeff";
     private static final Pattern COMMENT_LINE = Pattern.compile("^[ \t\f]*+[#!]");
     /** An odd number of backslashes at the end of a line. */
     private static final Pattern CONTINUED = Pattern.compile("(?<!\\\\)(?:\\\\\\\\)*+\\\\\\z");
@@ -137,6 +137,6 @@ public final class NodeProperties {
                         || (bytes[0] == (byte) 0xfe && bytes[1] == (byte) 0xff));
         Charset charset = isUtf16 ? StandardCharsets.UTF_16 : StandardCharsets.UTF_8;
         String text = charset.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
-        return text.startsWith(BYTE_ORDER_MARK) ? text.substring(1) : text;
+        return Utf8.withoutByteOrderMark(text);
     }
 }
