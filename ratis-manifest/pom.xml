@@ -283,8 +283,7 @@
         <artifactId>japicmp-maven-plugin</artifactId>
         <executions>
           <execution>
-            <!-- Programs that were written against a released build must keep working. So a new method of an interface has a default:
-                 programs implement ManifestListener, and fake FileReplication, FileChange and OpenFile. docs/internals/releases.md has all rules.
+            <!-- Guards the API against accidents. A deliberate break needs an entry in the changelog and a new api.jar; see docs/internals/releases.md.
                  Maven prints the id with a failure. Use no postAnalysisScript: japicmp's Groovy cannot read the classes of a new JDK. -->
             <id>released-api-see-releases.md</id>
             <phase>package</phase>

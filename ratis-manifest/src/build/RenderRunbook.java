@@ -6,7 +6,6 @@ import org.commonmark.Extension;
 import org.commonmark.ext.gfm.tables.TablesExtension;
 import org.commonmark.ext.heading.anchor.HeadingAnchorExtension;
 import org.commonmark.node.AbstractVisitor;
-import org.commonmark.node.HtmlBlock;
 import org.commonmark.node.Image;
 import org.commonmark.node.Link;
 import org.commonmark.node.Node;
@@ -47,12 +46,6 @@ final class RenderRunbook {
             @Override
             public void visit(Image image) {
                 image.unlink();
-            }
-
-            /** Such a block repeats the anchors of another page, which would then occur twice. */
-            @Override
-            public void visit(HtmlBlock block) {
-                block.unlink();
             }
         });
         Path html = Path.of(args[0]);

@@ -194,7 +194,10 @@ class RatisArchitectureTest {
     void onlyHashesChoosesTheProviderOfADigest() {
         noClasses()
                 .should()
-                .callMethodWhere(DescribedPredicate.describe("looks up a digest", call -> call.getName().equals("getInstance") && call.getTargetOwner().getSimpleName().equals("MessageDigest")))
+                .callMethodWhere(DescribedPredicate.describe(
+                        "looks up a digest",
+                        call -> call.getName().equals("getInstance")
+                                && call.getTargetOwner().getSimpleName().equals("MessageDigest")))
                 .check(CLASSES);
     }
 

@@ -4,12 +4,10 @@ import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.security.Provider;
 import java.security.Security;
-import javax.crypto.Mac;
-import org.jspecify.annotations.Nullable;
 
 /**
- * Creates digests. If the JVM chooses Bouncy Castle's provider {@code BC}, they use the JDK's instead, which
- * is several times faster. Every other provider stays, because a rule such as FIPS may require it.
+ * Creates digests. If the JVM chooses Bouncy Castle's provider {@code BC}, they use the JDK's instead, which is several
+ * times faster. Every other provider stays, because a rule such as FIPS may require it.
  */
 @Internal
 public final class Hashes {

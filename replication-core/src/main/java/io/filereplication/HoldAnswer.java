@@ -40,16 +40,12 @@ public record HoldAnswer(State state, long round, long receivedBytes) {
         }
     }
 
-    @Internal
     public static final HoldAnswer BUSY = new HoldAnswer(State.BUSY, 0, 0);
 
-    @Internal
     public static final HoldAnswer NO_ROOM = new HoldAnswer(State.NO_ROOM, 0, 0);
 
-    @Internal
     public static final HoldAnswer NOT_WANTED = new HoldAnswer(State.NOT_WANTED, 0, 0);
 
-    @Internal
     public static HoldAnswer held(long round, long sizeBytes) {
         return new HoldAnswer(State.HELD, round, sizeBytes);
     }
@@ -58,12 +54,10 @@ public record HoldAnswer(State state, long round, long receivedBytes) {
      * The file waits behind others. The member makes progress as long as {@code allReceivedBytes}, its count for all
      * files, grows.
      */
-    @Internal
     public static HoldAnswer queued(long allReceivedBytes) {
         return new HoldAnswer(State.BUSY, 0, allReceivedBytes);
     }
 
-    @Internal
     public static HoldAnswer fetching(long receivedBytes) {
         return new HoldAnswer(State.FETCHING, 0, receivedBytes);
     }

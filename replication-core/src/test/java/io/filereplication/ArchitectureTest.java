@@ -138,7 +138,10 @@ class ArchitectureTest {
                 .that()
                 .doNotHaveFullyQualifiedName(ROOT + ".Hashes")
                 .should()
-                .callMethodWhere(DescribedPredicate.describe("looks up a digest", call -> call.getName().equals("getInstance") && call.getTargetOwner().getSimpleName().equals("MessageDigest")))
+                .callMethodWhere(DescribedPredicate.describe(
+                        "looks up a digest",
+                        call -> call.getName().equals("getInstance")
+                                && call.getTargetOwner().getSimpleName().equals("MessageDigest")))
                 .check(CLASSES);
     }
 

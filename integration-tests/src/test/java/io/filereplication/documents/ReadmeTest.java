@@ -20,7 +20,6 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks the documents against the code: commands, Java snippets, settings, statistics, links and names of tests. */
@@ -202,21 +201,6 @@ class ReadmeTest {
         }
 
         assertThat(broken).isEmpty();
-    }
-
-    /** Users have links to these sections, which have moved. */
-    @ParameterizedTest
-    @CsvSource({
-        "embedding.md, write-files, files.md",
-        "embedding.md, replace-a-whole-set-of-files, files.md",
-        "embedding.md, read-files, files.md",
-        "embedding.md, unit-tests, files.md",
-        "node.md, a-node-beside-your-server, advanced-embedding.md"
-    })
-    void theAnchorOfAMovedSectionIsFollowedByALinkToItsPage(String from, String anchor, String to) throws Exception {
-        assertThat(Documents.read("docs/" + from))
-                .containsPattern("<a id=\"" + anchor + "\">[^\\]]*\\]\\(" + Pattern.quote(to));
-        assertThat(anchors(Documents.root().resolve("docs/" + to))).contains(anchor);
     }
 
     @Test

@@ -167,7 +167,10 @@ final class KeysFile {
         Map<String, Setting> profile = null;
         int number = 0;
         // A file that was put together from other files can have a byte order mark anywhere.
-        for (String line : text.replace(Utf8.BYTE_ORDER_MARK, "").lines().map(String::strip).toList()) {
+        for (String line : text.replace(Utf8.BYTE_ORDER_MARK, "")
+                .lines()
+                .map(String::strip)
+                .toList()) {
             number++;
             if (line.isEmpty() || line.startsWith("#") || line.startsWith(";")) {
                 continue;

@@ -4,12 +4,11 @@ import static io.filereplication.s3.S3Exception.quote;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.filereplication.Hashes;
 import io.filereplication.Sha256;
 import io.filereplication.s3.S3Exception.Code;
 import java.security.InvalidKeyException;
-import java.security.NoSuchAlgorithmException;
 import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
 import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.Instant;

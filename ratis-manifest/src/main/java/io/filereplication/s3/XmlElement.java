@@ -47,8 +47,7 @@ record XmlElement(String name, String text, List<XmlElement> children) {
             if (text.contains("<!DOCTYPE")) {
                 throw malformed("it has a DTD", root);
             }
-            XMLStreamReader reader = factory.createXMLStreamReader(
-                    new StringReader(Utf8.withoutByteOrderMark(text)));
+            XMLStreamReader reader = factory.createXMLStreamReader(new StringReader(Utf8.withoutByteOrderMark(text)));
             reader.nextTag();
             XmlElement element = read(reader, 1, new AtomicInteger(), root);
             while (reader.hasNext()) {

@@ -15,7 +15,6 @@ import java.security.cert.X509Certificate;
 import java.security.spec.PKCS8EncodedKeySpec;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Base64;
 import java.util.Comparator;
 import java.util.List;
@@ -121,7 +120,8 @@ public final class PemFiles {
             if (fields.getObjectAt(1) instanceof ASN1Sequence) {
                 return key;
             }
-            AlgorithmIdentifier algorithm = SubjectPublicKeyInfo.getInstance(certified.getEncoded()).getAlgorithm();
+            AlgorithmIdentifier algorithm =
+                    SubjectPublicKeyInfo.getInstance(certified.getEncoded()).getAlgorithm();
             return new PrivateKeyInfo(algorithm, fields).getEncoded();
         } catch (IOException | IllegalArgumentException | IllegalStateException e) {
             throw new GeneralSecurityException("the key is malformed", e);

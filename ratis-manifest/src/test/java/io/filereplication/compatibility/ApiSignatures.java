@@ -11,13 +11,14 @@ import java.lang.reflect.Method;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.LocalDateTime;
-import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import java.util.zip.ZipEntry;
-import java.util.zip.ZipInputStream;
+import java.util.zip.ZipFile;
 import java.util.zip.ZipOutputStream;
 import net.bytebuddy.jar.asm.ClassReader;
 import net.bytebuddy.jar.asm.ClassVisitor;
@@ -27,46 +28,32 @@ import net.bytebuddy.jar.asm.MethodVisitor;
 import net.bytebuddy.jar.asm.Opcodes;
 import net.bytebuddy.jar.asm.Type;
 
-/**
- * The frozen signatures, as class files without code. They only grow, and only by the API. Earlier releases also froze
- * internal types and members: those stay as they were, and freeze nothing further.
- */
+/** The signatures of the API, as class files without code and without internal members. */
 final class ApiSignatures {
     /** The same bytes at each time. */
     private static final LocalDateTime TIME = LocalDateTime.of(2026, 1, 1, 0, 0);
 
     private final Map<String, byte[]> classes = new TreeMap<>();
 
-    ApiSignatures(Path jar) throws IOException {
-        try (ZipInputStream in = new ZipInputStream(Files.newInputStream(jar))) {
-            for (ZipEntry entry = in.getNextEntry(); entry != null; entry = in.getNextEntry()) {
-                classes.put(entry.getName().replace(".class", "").replace('/', '.'), in.readAllBytes());
+    /** Takes the present signatures of the listed types. */
+    ApiSignatures() throws IOException {
+        for (Class<?> type : ApiTypes.listed()) {
+            Set<String> members = ApiTypes.members(type)
+                    .filter(member -> !ApiTypes.isMarked((AnnotatedElement) member))
+                    .map(ApiSignatures::key)
+                    .collect(Collectors.toSet());
+            try (InputStream in = type.getResourceAsStream("/" + Type.getInternalName(type) + ".class")) {
+                classes.put(type.getName(), copy(in.readAllBytes(), members::contains));
             }
         }
     }
 
-    /** Binary names, such as {@code io.filereplication.FilePath}. */
-    Set<String> names() {
-        return classes.keySet();
-    }
-
-    /** The name and descriptor of each frozen member, such as {@code value()Ljava/lang/String;}. */
-    Set<String> members(Class<?> type) {
-        Set<String> members = new HashSet<>();
-        if (classes.containsKey(type.getName())) {
-            byte[] unused = copy(classes.get(type.getName()), members::add);
-        }
-        return members;
-    }
-
-    /** Adds the type, and its members that are not internal. */
-    void freeze(Class<?> type) throws IOException {
-        Set<String> frozen = members(type);
-        ApiTypes.members(type)
-                .filter(member -> !ApiTypes.isMarked((AnnotatedElement) member))
-                .forEach(member -> frozen.add(key(member)));
-        try (InputStream in = type.getResourceAsStream("/" + Type.getInternalName(type) + ".class")) {
-            classes.put(type.getName(), copy(in.readAllBytes(), frozen::contains));
+    /** The binary names of the types in {@code jar}, such as {@code io.filereplication.FilePath}. */
+    static List<String> namesIn(Path jar) throws IOException {
+        try (ZipFile file = new ZipFile(jar.toFile())) {
+            return file.stream()
+                    .map(entry -> entry.getName().replace(".class", "").replace('/', '.'))
+                    .toList();
         }
     }
 

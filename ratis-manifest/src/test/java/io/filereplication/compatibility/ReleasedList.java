@@ -31,8 +31,8 @@ public final class ReleasedList {
         missing.removeAll(present);
         assertThat(missing)
                 .as(
-                        "Programs, scripts or dashboards use these lines of %s, which have changed or are gone. Keep the old name and"
-                                + " meaning, and add the new one beside it. docs/internals/releases.md, 'Backward compatibility', has the rules",
+                        "Programs, scripts or dashboards use these lines of %s, which have changed or are gone. Restore them"
+                                + " unless the break is deliberate. docs/internals/releases.md, 'Backward compatibility', has the rules",
                         name)
                 .isEmpty();
         if (isUpdate()) {

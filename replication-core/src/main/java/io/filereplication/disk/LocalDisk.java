@@ -1,8 +1,8 @@
 package io.filereplication.disk;
 
-import io.filereplication.log.Hints;
 import io.filereplication.StorageException;
 import io.filereplication.log.Closer;
+import io.filereplication.log.Hints;
 import java.io.File;
 import java.io.IOException;
 import java.io.InterruptedIOException;

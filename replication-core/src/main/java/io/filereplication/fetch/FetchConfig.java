@@ -46,11 +46,6 @@ public record FetchConfig(
                 Duration.ofMinutes(10));
     }
 
-    /** Returns a copy with another progress timeout. */
-    public FetchConfig withProgressTimeout(Duration timeout) {
-        return new FetchConfig(connectTimeout, acknowledgementTimeout, silenceLimit, timeout, sessionAge);
-    }
-
     private static void positive(String name, Duration value) {
         if (value.isZero() || value.isNegative()) {
             throw new IllegalArgumentException(name + " is " + value + ", it must be positive");

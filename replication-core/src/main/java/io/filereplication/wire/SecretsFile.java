@@ -1,7 +1,7 @@
 package io.filereplication.wire;
 
-import io.filereplication.Utf8;
 import io.filereplication.NodeId;
+import io.filereplication.Utf8;
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;

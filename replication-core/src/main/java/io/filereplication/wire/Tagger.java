@@ -1,6 +1,5 @@
 package io.filereplication.wire;
 
-import io.filereplication.Hashes;
 import java.nio.ByteBuffer;
 import java.security.GeneralSecurityException;
 import java.security.MessageDigest;

@@ -15,7 +15,6 @@ import java.time.format.DateTimeParseException;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Collectors;
 import org.apache.ratis.util.TimeDuration;
 import picocli.CommandLine.TypeConversionException;
 

@@ -1,12 +1,12 @@
 package io.filereplication.node.command;
 
-import io.filereplication.log.Hints;
 import io.filereplication.FileEntry;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FileReplication.View;
 import io.filereplication.FileVersion;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
+import io.filereplication.log.Hints;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.backup.Backup;
 import io.filereplication.node.backup.BackupWriter;
@@ -96,7 +96,8 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
                     "No backup was made in " + backups + ": " + Reasons.of(e)
                             + (Files.isWritable(backups)
                                     ? ". The next backup continues this one. If the disk is full, first free space, for example with: fr backup "
-                                            + Hints.forShell(backups.toString(), "--prune", "--prefix", prefix, "--keep", "N")
+                                            + Hints.forShell(
+                                                    backups.toString(), "--prune", "--prefix", prefix, "--keep", "N")
                                     : ". Make that directory writable for the node, or name another"),
                     e);
         }

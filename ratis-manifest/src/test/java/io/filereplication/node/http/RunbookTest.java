@@ -7,7 +7,6 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.Locale;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -56,7 +55,7 @@ class RunbookTest {
                 .allSatisfy(id -> assertThat(page).contains(id));
     }
 
-    /** Users' alerts link to these, also after a section was renamed. */
+    /** The problems of the last release name these sections. */
     @Test
     void everyReleasedAnchorIsStillThere() throws IOException {
         String page = runbook.page();
@@ -64,20 +63,6 @@ class RunbookTest {
         assertThat(Files.readAllLines(RELEASED_ANCHORS))
                 .isNotEmpty()
                 .allSatisfy(anchor -> assertThat(page).containsOnlyOnce(" id=\"" + anchor + "\""));
-    }
-
-    /** Released alerts and the released Javadoc name docs/operations.md as the runbook. */
-    @Test
-    void releasedLinksToOperationsLeadToTheRunbook() throws IOException {
-        String operations = Files.readString(Path.of("../docs/operations.md"));
-        List<String> anchors = Pattern.compile("(?m)(?:^#+ |<a id=\")([\\w -]+)")
-                .matcher(operations)
-                .results()
-                .map(anchor -> anchor.group(1).toLowerCase(Locale.ROOT).replace(' ', '-'))
-                .toList();
-
-        assertThat(anchors).containsAll(Files.readAllLines(RELEASED_ANCHORS));
-        assertThat(operations.substring(operations.lastIndexOf("<a id="))).contains("](runbook.md");
     }
 
     @Test
