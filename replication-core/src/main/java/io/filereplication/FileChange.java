@@ -162,8 +162,8 @@ public interface FileChange extends AutoCloseable {
      * commit. Replaces the file that is registered at {@code target}, unless {@link #expect} forbids it. Blocks, and
      * waits up to 30 s for a source that is still on its way to this node.
      *
-     * <p>A copy onto the source's own path changes only the attributes, and conflicts unless the path still has
-     * {@code source}.
+     * <p>A copy onto the source's own path changes only the attributes, does not renew the file, and conflicts unless
+     * the path still has {@code source}.
      *
      * @throws FileNotLocalException if this node's filter excludes the source, or its bytes did not arrive in time
      * @throws ChangeRefusedException if the source was already deleted or replaced, and this node does not keep its

@@ -89,8 +89,9 @@ public final class FileEntry {
     }
 
     /**
-     * The time at which the file got its present bytes, by the writer's clock. A put of the same bytes keeps this time,
-     * and so do a move and a restore. To expire files by their last write, keep that time in an attribute.
+     * The time of the file's last put, by the writer's clock. A put of the same bytes renews the file: this time and
+     * {@link #lsn()} advance, and {@link #contentLsn()} stays. A move, a restore and a copy onto the same path keep
+     * this time.
      */
     public Instant createdAt() {
         return Instant.ofEpochMilli(createdAtMillis);

@@ -72,8 +72,7 @@ public interface FileReplication {
      * the old version until Raft has committed the new one. Blocks until the file is registered, and then up to 30 s
      * until it is published here; see {@link FileChange#commit}.
      *
-     * <p>A put of the bytes and attributes that the path already has changes nothing. The entry keeps its
-     * {@link FileEntry#createdAt}, and {@link FileChange#expect} does not notice that put.
+     * <p>A put of the bytes that the path already has renews the file; see {@link FileEntry#createdAt}.
      *
      * <p>No program may write to the source meanwhile; see {@link FileChange#put(FilePath, Path, Attributes)}.
      */

@@ -10,7 +10,7 @@ import java.util.List;
  */
 public interface ManifestListener {
     /**
-     * One change was applied. Not called for a change that only touched attributes.
+     * One change was applied. Not called for a change that left the content of its files as it was.
      *
      * @param at log position of the change's first operation. It is later than the versions of {@code deletes} and
      *     earlier than any later registration of their paths.
@@ -28,7 +28,7 @@ public interface ManifestListener {
         changed(at, puts, deletes);
     }
 
-    /** A change gave a file other attributes, and left its content as it was. */
+    /** A change renewed a file or gave it other attributes, and left its content as it was. */
     default void attributesChanged(FileEntry entry) {}
 
     /** A change put these files again, and left their entries as they were. It may have brought back lost bytes. */

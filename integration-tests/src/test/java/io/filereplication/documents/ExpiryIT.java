@@ -10,6 +10,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.client.InMemoryFileReplication;
 import io.filereplication.cluster.TestCluster;
+import io.filereplication.manifest.Manifest;
 import io.filereplication.s3.S3Endpoint;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
@@ -47,27 +48,26 @@ class ExpiryIT {
     private final FileReplication fake = new InMemoryFileReplication(() -> clock);
 
     @Test
-    void deletesOnlyOldFilesWithAValidTimeBelowItsPrefix() throws Exception {
+    void deletesOnlyOldFilesBelowItsPrefix() throws Exception {
         for (int i = 0; i < 1_100; i++) {
-            write(fake, "cache/a-recent/" + i, Instant.now().toString()); // a page without an expired file
-            write(fake, "cache/old/" + i, OLD.toString());
+            write(fake, "cache/old/" + i);
         }
-        write(fake, "cache/without-time", null);
-        write(fake, "cache/wrong-time", "yesterday");
-        write(fake, "other/old", OLD.toString());
+        write(fake, "other/old");
+        clock = Instant.now();
+        for (int i = 0; i < 1_100; i++) {
+            write(fake, "cache/a-recent/" + i); // a page without an expired file
+        }
 
         expire(fake, CUTOFF);
 
-        assertThat(paths(fake))
-                .hasSize(1_103)
-                .contains("cache/without-time", "cache/wrong-time", "other/old")
-                .noneMatch(path -> path.startsWith("cache/old/"));
+        assertThat(paths(fake)).hasSize(1_101).contains("other/old").noneMatch(path -> path.startsWith("cache/old/"));
     }
 
     @Test
-    void sparesAnS3OverwriteButNotAnS3PutOfTheSameBytes() throws Exception {
-        write(fake, "cache/overwritten", OLD.toString());
-        write(fake, "cache/same", OLD.toString());
+    void sparesEachS3Put() throws Exception {
+        write(fake, "cache/overwritten");
+        write(fake, "cache/same");
+        write(fake, "cache/untouched");
         clock = Instant.now();
         Path keys = Files.writeString(
                 Files.createTempFile(directory, "keys", ""),
@@ -85,12 +85,10 @@ class ExpiryIT {
             s3.putObject(put -> put.bucket("cache").key("overwritten"), RequestBody.fromString("other bytes"));
             s3.putObject(put -> put.bucket("cache").key("same"), RequestBody.fromString("bytes"));
         }
-        assertThat(fake.get(FilePath.of("cache/overwritten")).attributes().asMap())
-                .containsEntry("written", OLD.toString());
 
         expire(fake, CUTOFF);
 
-        assertThat(paths(fake)).containsExactly("cache/overwritten");
+        assertThat(paths(fake)).containsExactly("cache/overwritten", "cache/same");
     }
 
     @Test
@@ -98,9 +96,13 @@ class ExpiryIT {
         try (TestCluster cluster = new TestCluster(directory, 2).start()) {
             FileReplication files = cluster.node(1).files();
             FileReplication other = cluster.node(2).files();
-            putWithTheRecipe(files);
-            FileEntry moving = write(files, "moving", OLD.toString());
-            files.delete(write(files, "cache/restored", OLD.toString()).path());
+            for (int node = 1; node <= 2; node++) {
+                Manifest manifest = cluster.node(node).group().manifest();
+                cluster.await("the new group has enabled the format", () -> manifest.enabledFormat() >= 2);
+            }
+            write(files, "cache/report.pdf");
+            FileEntry moving = write(files, "moving");
+            files.delete(write(files, "cache/restored").path());
             Instant cutoff = Instant.now().plusMillis(1);
             cluster.await("the clock has passed the cutoff", () -> Instant.now().isAfter(cutoff.plusMillis(1)));
             cluster.await(
@@ -111,7 +113,7 @@ class ExpiryIT {
                         .commit();
             }
             Queue<Executable> beforeChanges = new ArrayDeque<>();
-            beforeChanges.add(() -> putWithTheRecipe(other));
+            beforeChanges.add(() -> write(other, "cache/report.pdf"));
             InvocationHandler racing = (self, method, arguments) -> {
                 if (method.getName().equals("change") && !beforeChanges.isEmpty()) {
                     beforeChanges.remove().execute();
@@ -128,10 +130,9 @@ class ExpiryIT {
         }
     }
 
-    private static FileEntry write(FileReplication files, String path, String written) throws Exception {
-        Attributes attributes = written == null ? Attributes.NONE : Attributes.of(Map.of("written", written));
+    private static FileEntry write(FileReplication files, String path) throws Exception {
         try (FileChange change = files.change()) {
-            return change.write(FilePath.of(path), attributes, out -> out.write("bytes".getBytes(UTF_8)))
+            return change.write(FilePath.of(path), Attributes.NONE, out -> out.write("bytes".getBytes(UTF_8)))
                     .commit()
                     .get(0);
         }
@@ -141,11 +142,6 @@ class ExpiryIT {
         return files.list("", null, Integer.MAX_VALUE).stream()
                 .map(file -> file.path().value())
                 .toList();
-    }
-
-    private void putWithTheRecipe(FileReplication files) throws Exception {
-        Path source = Files.writeString(directory.resolve("source"), "always the same");
-        run(ExistingProgram.snippet("cache/report.pdf"), Map.of("files", files, "source", source));
     }
 
     private void expire(FileReplication files, String cutoff) throws Exception {

@@ -22,7 +22,8 @@ import javax.tools.ToolProvider;
  * <ol>
  *   <li>Raise {@code LogEntries.FORMAT}.
  *   <li>Add the new fields to {@code manifest.proto}. In {@code LogEntries.encode}, give the changes that use them the
- *       new format. The writer refuses such changes until the format is enabled.
+ *       new format. The writer refuses such changes until the format is enabled, unless {@code Encoded.within} omits
+ *       the fields.
  *   <li>If there are new messages, let {@code LogEntries.hasUnknownFields} and {@code SnapshotReader} look into them.
  *   <li>Write new fields or blocks of a snapshot only if {@code SnapshotCut.enabledFormat()} is at least the new
  *       format. The same applies to everything else that a node stores.
@@ -38,7 +39,7 @@ final class NextFormat {
 
     private static final Path SOURCES = Path.of("../ratis-manifest/src/main/java/io/filereplication");
     private static final String CONSTANT = "public static final int FORMAT = ";
-    private static final String ENCODED = "return new Encoded(message.build(), FIRST_FORMAT);";
+    private static final String ENCODED = "return new Encoded(message.build(), format);";
 
     private final Path classes;
     private final int number;
@@ -61,7 +62,7 @@ final class NextFormat {
         edited = edited.replace(
                 ENCODED,
                 "return new Encoded(message.build(), change.puts().stream().anyMatch(put -> put.attributes().asMap().containsKey(\""
-                        + ATTRIBUTE + "\")) ? FORMAT : FIRST_FORMAT);");
+                        + ATTRIBUTE + "\")) ? FORMAT : format);");
 
         Path source = directory.resolve("LogEntries.java");
         Files.writeString(source, edited);

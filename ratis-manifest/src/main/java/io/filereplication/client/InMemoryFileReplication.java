@@ -140,6 +140,7 @@ public class InMemoryFileReplication implements FileReplication {
     public InMemoryFileReplication(InstantSource clock) {
         this.clock = clock;
         var unused = manifest.apply(0, LogEntries.open(SELF, new UUID(0, 1), Session.NONE));
+        write(List.of(), LogEntries.FORMAT);
     }
 
     /**
@@ -627,11 +628,15 @@ public class InMemoryFileReplication implements FileReplication {
         if (encoded.bytes() > WriterSettings.defaults().maxEntryBytes()) {
             throw Writer.tooLarge(encoded, WriterSettings.defaults());
         }
+        write(List.of(encoded), 0);
+        return Objects.requireNonNull(manifest.session(SELF)).outcome(0);
+    }
+
+    private void write(List<LogEntries.Encoded> changes, int enablesFormat) {
         Session session = Objects.requireNonNull(manifest.session(SELF));
         var unused = manifest.apply(
                 manifest.appliedIndex() + 1,
-                LogEntries.changes(SELF, session.epoch(), session.sequence() + 1, List.of(encoded), 0, 0));
-        return Objects.requireNonNull(manifest.session(SELF)).outcome(0);
+                LogEntries.changes(SELF, session.epoch(), session.sequence() + 1, changes, 0, enablesFormat));
     }
 
     /**

@@ -62,9 +62,12 @@ public record Change(long round, List<Delete> deletes, List<Put> puts, ByteStrin
     }
 
     /**
-     * Registers content at a path. If the path already has this content, only the attributes can change.
+     * Registers content at a path. If the path already has this content, the entry keeps its origin and its
+     * {@link io.filereplication.FileEntry#contentLsn()}.
      *
      * @param expected condition on the path; null: none
+     * @param renews true if such an entry gets this creation time, unless its own is later, and always a new version.
+     *     Otherwise only its attributes can change
      */
     public record Put(
             FilePath path,
@@ -72,7 +75,19 @@ public record Change(long round, List<Delete> deletes, List<Put> puts, ByteStrin
             long sizeBytes,
             Instant createdAt,
             Attributes attributes,
-            @Nullable Expected expected) {
+            @Nullable Expected expected,
+            boolean renews) {
+        /** Creates a put that does not renew. */
+        public Put(
+                FilePath path,
+                Sha256 sha256,
+                long sizeBytes,
+                Instant createdAt,
+                Attributes attributes,
+                @Nullable Expected expected) {
+            this(path, sha256, sizeBytes, createdAt, attributes, expected, false);
+        }
+
         public Put {
             Objects.requireNonNull(path, "path");
             Objects.requireNonNull(sha256, "sha256");

@@ -7,6 +7,7 @@ import io.filereplication.NodeId;
 import io.filereplication.manifest.proto.ManifestProtocol.ChangeProto;
 import io.filereplication.manifest.proto.ManifestProtocol.DeleteProto;
 import io.filereplication.manifest.proto.ManifestProtocol.PutProto;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -25,7 +26,7 @@ import org.jspecify.annotations.Nullable;
  * <p>The <i>round</i> is a number in the manifest. A log entry increases it when a node wants to delete promised bytes,
  * or before the voters change. A change names the round in which its holders have promised its bytes. In any later
  * round they may be gone, so a change with new content is then {@link Outcome#EXPIRED}. Content that the path already
- * has needs no promise, because its holders keep it as a registered file. The writer then renews expired promises
+ * has needs no promise, because its holders keep it as a registered file. The writer then replaces expired promises
  * before it acknowledges the change.
  */
 final class ChangePlan {
@@ -111,9 +112,9 @@ final class ChangePlan {
         if (before == null) {
             conflict |= isDirectory(put.path()) || isBelowFile(put.path());
         }
-        // The current entry if the content stays the same, so that only the attributes can change.
+        // The current entry if the content stays the same, so that only the attributes and the time can change.
         FileEntry same = before != null && before.hasContent(put.sha256(), put.sizeBytes()) ? before : null;
-        if (same != null && same.attributes().equals(put.attributes())) {
+        if (same != null && !put.renews() && same.attributes().equals(put.attributes())) {
             unchanged.add(same);
             return;
         }
@@ -123,11 +124,16 @@ final class ChangePlan {
                 put.sha256(),
                 put.sizeBytes(),
                 same == null ? origin : same.originNodeId(),
-                same == null ? put.createdAt() : same.createdAt(),
+                same == null ? put.createdAt() : createdAt(same, put),
                 put.attributes(),
                 same == null ? at : same.contentLsn(),
                 at);
         add(new Edit(after.path(), before, after));
+    }
+
+    /** A renewal never makes a file older, even if the clock of its writer is behind. */
+    private static Instant createdAt(FileEntry same, Change.Put put) {
+        return put.renews() && put.createdAt().isAfter(same.createdAt()) ? put.createdAt() : same.createdAt();
     }
 
     /** Returns the current entry of a path that the change names for the first time. */

@@ -30,7 +30,7 @@ import org.jspecify.annotations.Nullable;
  *   Open(n1, understands 2)             format 1: older builds apply it, and learn what n1 understands
  *   Changes([put a])                    format 1
  *   Changes([], enables format 2)       format 1; a build that does not know format 2 stops before it
- *   Changes([put b with a new field])   format 2; only after the entry above
+ *   Changes([put b, which renews])      format 2; only after the entry above
  * </pre>
  */
 public final class LogEntries {
@@ -44,10 +44,13 @@ public final class LogEntries {
      * The newest format that this build understands. It writes this format only when {@link Manifest#enabledFormat}
      * allows it.
      */
-    public static final int FORMAT = 1;
+    public static final int FORMAT = 2;
 
     /** The format that every build understands. */
     private static final int FIRST_FORMAT = 1;
+
+    /** The first format in which a put can {@linkplain Change.Put#renews renew} its file. */
+    private static final int RENEWAL_FORMAT = 2;
 
     private static final int MAGIC = 0x4d524601;
     /** The first bytes of every entry: the tag of the field {@code magic} and its value. */
@@ -123,6 +126,16 @@ public final class LogEntries {
             return format;
         }
 
+        /** Returns the change without its renewals if {@code enabledFormat} has none, because a put works without. */
+        public Encoded within(int enabledFormat) {
+            if (format != RENEWAL_FORMAT || enabledFormat >= RENEWAL_FORMAT) {
+                return this;
+            }
+            ChangeProto.Builder plain = message.toBuilder();
+            plain.getPutsBuilderList().forEach(PutProto.Builder::clearRenews);
+            return new Encoded(plain.build(), FIRST_FORMAT);
+        }
+
         /** The maximum number of bytes that the change takes in a log entry. */
         public int bytes() {
             return message.getSerializedSize() + 8;
@@ -144,14 +157,16 @@ public final class LogEntries {
                     .setPath(ManifestCodec.bytes(put.path()))
                     .setSha256(ManifestCodec.bytes(put.sha256()))
                     .setSizeBytes(put.sizeBytes())
-                    .setCreatedAtMillis(put.createdAt().toEpochMilli());
+                    .setCreatedAtMillis(put.createdAt().toEpochMilli())
+                    .setRenews(put.renews());
             if (!put.attributes().isEmpty()) {
                 each.addAllAttributes(ManifestCodec.messages(put.attributes()));
             }
             Change.Expected expected = put.expected();
             message.addPuts(expected == null ? each : each.setExpected(message(expected)));
         }
-        return new Encoded(message.build(), FIRST_FORMAT);
+        int format = change.puts().stream().anyMatch(Change.Put::renews) ? RENEWAL_FORMAT : FIRST_FORMAT;
+        return new Encoded(message.build(), format);
     }
 
     private static ExpectedProto message(Change.Expected expected) {
@@ -168,7 +183,8 @@ public final class LogEntries {
                 message.getSizeBytes(),
                 Instant.ofEpochMilli(message.getCreatedAtMillis()),
                 ManifestCodec.attributes(message.getAttributesList()),
-                message.hasExpected() ? expected(message.getExpected()) : null);
+                message.hasExpected() ? expected(message.getExpected()) : null,
+                message.getRenews());
     }
 
     /** Throws {@link IllegalArgumentException} if a field is invalid. */

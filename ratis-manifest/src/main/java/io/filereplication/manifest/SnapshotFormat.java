@@ -7,7 +7,7 @@ import java.nio.charset.StandardCharsets;
  *
  * <pre>
  *   magic       8 bytes   "FRMANIF\n"
- *   format      4 bytes   the log format that was enabled, at present 1
+ *   format      4 bytes   the log format that was enabled; 1 and 2 have the same blocks
  *   blocks, in this order: one header, entries in path order, sessions by node
  *     kind      1 byte    'H' a SnapshotHeaderProto, 'E' EntryProtos, 'S' SessionProtos
  *     length    4 bytes   of the payload, 1 to {@value #MAX_BLOCK_BYTES}

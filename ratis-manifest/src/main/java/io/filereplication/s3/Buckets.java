@@ -81,10 +81,14 @@ record Buckets(FileReplication files, Namespace namespace) {
         if (files.get(FilePath.of(bucket)) != null) {
             throw Code.BUCKET_ALREADY_EXISTS.because("A file has the name " + quote(bucket) + ": choose another name");
         }
+        FilePath marker = new ObjectName(bucket, "").path();
+        Reply created = Reply.empty(200).with("location", "/" + bucket);
+        if (files.get(marker) != null) {
+            return created.now(); // a put would renew the bucket's creation date
+        }
         try (FileChange change = WriteOrder.asBlocking(files.change())) {
-            Namespace.putEmpty(change, new ObjectName(bucket, "").path(), Attributes.NONE);
-            return forPlugin(change.commitAsync())
-                    .thenApply(done -> Reply.empty(200).with("location", "/" + bucket));
+            Namespace.putEmpty(change, marker, Attributes.NONE);
+            return forPlugin(change.commitAsync()).thenApply(done -> created);
         }
     }
 

@@ -234,8 +234,8 @@ record Metadata(Map<String, String> packed) {
 
     /**
      * Returns the attributes of an object that replaces {@code previous}. The attributes of other programs stay,
-     * because filters depend on them; a copy also gets {@code copied}. A file keeps its creation time if it is written
-     * again with the same content, so the time is stored whenever the content may be the same.
+     * because filters depend on them; a copy also gets {@code copied}. A copy onto itself does not renew the file, nor
+     * does a put in log format 1, so the time is stored whenever the content may be the same.
      */
     Attributes attributes(ETag etag, Map<String, String> copied, @Nullable FileEntry previous, Instant now)
             throws S3Exception {

@@ -25,7 +25,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Enables a newer log format after every member has supported it for a day. During this rollback window, an operator
- * can return to the older build.
+ * can return to the older build. A new group, in which no older build has ever taken part, has nothing to return to,
+ * and enables the format at once.
  *
  * <p>Every node times the window, so a leader change does not restart it. Each node stores the start time in a file, so
  * a process restart does not restart the window either:
@@ -84,14 +85,35 @@ public final class FormatUpgrade {
 
     /** Calls {@link #poll} every few seconds, until {@code scheduler} is closed. */
     public void start(BooleanSupplier isLeader, Scheduler scheduler) {
+        // The last member that opens its session sees those of all others, so a new group does not wait for a poll.
+        var unused = writer.opened().thenRun(this::enableInNewGroup);
+        schedulePoll(isLeader, scheduler);
+    }
+
+    private void schedulePoll(BooleanSupplier isLeader, Scheduler scheduler) {
         scheduler.executeAgain(Duration.ofSeconds(5), () -> {
             try {
                 poll(isLeader.getAsBoolean());
             } catch (IOException | RuntimeException e) {
                 log.failure(LOG, "the check of the log formats failed and will be retried", e);
             }
-            start(isLeader, scheduler);
+            schedulePoll(isLeader, scheduler);
         });
+    }
+
+    /** Returns true if the group is new, and this node has proposed the format. Never blocks. */
+    private boolean enableInNewGroup() {
+        if (newestFormat <= manifest.enabledFormat()) {
+            return false;
+        }
+        Set<NodeId> known = members.get();
+        boolean hasAll = !known.isEmpty() && known.stream().allMatch(member -> manifest.session(member) != null);
+        // The oldest format is read last, so that it covers each of these sessions.
+        if (!hasAll || manifest.oldestSessionFormat() < newestFormat) {
+            return false;
+        }
+        var unused = writer.enableFormat(newestFormat);
+        return true;
     }
 
     /**
@@ -99,7 +121,7 @@ public final class FormatUpgrade {
      */
     public void poll(boolean isLeader) throws IOException {
         // Before the session is open, the manifest may show members as they were in the past.
-        if (!writer.opened().isDone() || manifest.stopped() != null) {
+        if (!writer.opened().isDone() || manifest.stopped() != null || enableInNewGroup()) {
             return;
         }
         int common = newestFormat;

@@ -45,6 +45,9 @@ public abstract class ChangeDraft implements FileChange {
     /** The targets of moves and restores, whose files keep an earlier creation time. */
     final Set<FilePath> older = new HashSet<>();
 
+    /** The paths whose puts do not {@linkplain Change.Put#renews renew} a file with the same bytes. */
+    private final Set<FilePath> unrenewed = new HashSet<>();
+
     /** The entries that are copied, moved or restored, by their targets. */
     private final Map<FilePath, FileEntry> sources = new HashMap<>();
 
@@ -161,6 +164,7 @@ public abstract class ChangeDraft implements FileChange {
         if (target.equals(source.path())) {
             // Otherwise a change of the attributes would undo a concurrent put.
             expected.putIfAbsent(target, Change.Expected.version(source.lsn()));
+            skipRenewal(target);
         }
     }
 
@@ -169,6 +173,12 @@ public abstract class ChangeDraft implements FileChange {
         recordPut(target, source.sha256(), source.sizeBytes(), source.createdAt(), source.attributes());
         sources.put(target, source);
         older.add(target);
+        skipRenewal(target);
+    }
+
+    /** Lets the file at {@code path} keep its age if this change puts the same bytes there. */
+    public void skipRenewal(FilePath path) {
+        unrenewed.add(path);
     }
 
     protected void recordMove(FileEntry source, FilePath target) {
@@ -275,7 +285,14 @@ public abstract class ChangeDraft implements FileChange {
         } else if (isServed) {
             attributes = S3Files.dated(path, put.createdAt(), attributes, present, older.contains(path) ? now : null);
         }
-        return new Change.Put(path, put.sha256(), put.sizeBytes(), put.createdAt(), attributes, expected.get(path));
+        return new Change.Put(
+                path,
+                put.sha256(),
+                put.sizeBytes(),
+                put.createdAt(),
+                attributes,
+                expected.get(path),
+                !unrenewed.contains(path));
     }
 
     /** The paths that lose their file and get no other. */

@@ -221,7 +221,7 @@ public final class Writer implements AutoCloseable {
             return call.reject(tooLarge(encoded, settings));
         }
         int enabled = manifest.enabledFormat();
-        if (encoded.format() > enabled) {
+        if (encoded.within(enabled).format() > enabled) {
             return call.reject(rejected(
                     Reason.INVALID,
                     "The change needs log format " + encoded.format() + ", but the newest enabled format is " + enabled
@@ -558,7 +558,8 @@ public final class Writer implements AutoCloseable {
             int enablesFormat = 0;
             for (Pending call : calls) {
                 if (call.encoded != null) {
-                    changes.add(call.encoded);
+                    // Not earlier, because only an open session shows that this manifest has replayed the log.
+                    changes.add(call.encoded.within(manifest.enabledFormat()));
                 }
                 endsRound = Math.max(endsRound, call.endsRound);
                 enablesFormat = Math.max(enablesFormat, call.enablesFormat);

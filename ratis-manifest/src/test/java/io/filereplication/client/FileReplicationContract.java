@@ -260,10 +260,80 @@ abstract class FileReplicationContract {
         FileEntry again = put("same/a", "text");
         FileEntry hot = files().put(FilePath.of("same/a"), source("text"), HOT);
 
-        assertThat(again).isEqualTo(first);
+        assertThat(again.version()).isEqualTo(first.version());
         assertThat(hot.version()).isEqualTo(first.version());
         assertThat(hot.lsn()).isNotEqualTo(first.lsn());
         assertThat(hot.attributes()).isEqualTo(HOT);
+    }
+
+    private interface Step {
+        FileChange addTo(FileChange change, FileEntry present) throws Exception;
+    }
+
+    /** Commits a step that puts {@code present}, in a later millisecond than its creation. */
+    private FileEntry later(FileEntry present, Step step) throws Exception {
+        soon().until(() -> System.currentTimeMillis() > present.createdAt().toEpochMilli());
+        try (FileChange change = files().change()) {
+            return step.addTo(change, present).commit().get(0);
+        }
+    }
+
+    @Test
+    void aPutOfTheSameBytesRenewsTheFile() throws Exception {
+        FileEntry twin = put("renew/twin", "text");
+        FileEntry first = put("renew/a", "text");
+        FilePath path = first.path();
+        List<Step> steps = List.of(
+                (change, present) -> change.put(path, source("text"), Attributes.NONE),
+                (change, present) -> change.register(path, Attributes.NONE),
+                (change, present) -> change.copy(twin, path, Attributes.NONE),
+                (change, present) -> change.concatenate(path, List.of(twin), Attributes.NONE),
+                (change, present) -> change.put(path, source("text"), HOT));
+        FileEntry before = first;
+        for (Step step : steps) {
+            FileEntry after = later(before, step);
+
+            assertThat(after.createdAt()).isAfter(before.createdAt());
+            assertThat(after.lsn()).isGreaterThan(before.lsn());
+            assertThat(after.contentLsn()).isEqualTo(first.contentLsn());
+            assertThat(files().get(path)).isEqualTo(after);
+            before = after;
+        }
+        try (FileChange expiry = files().change()) {
+            expiry.delete(path).expect(path, first);
+            assertThatThrownBy(expiry::commit).isInstanceOf(ChangeRefusedException.class);
+        }
+        assertThat(files().deleted("renew/")).isEmpty();
+    }
+
+    @Test
+    void aMoveARestoreAndACopyOntoTheSamePathRenewNothing() throws Exception {
+        FileEntry first = put("unrenewed/a", "text");
+        FilePath path = first.path();
+        FileEntry twin = later(
+                first, (change, present) -> change.put(FilePath.of("unrenewed/twin"), source("text"), Attributes.NONE));
+
+        assertThat(later(twin, (change, present) -> change.copy(first, path, Attributes.NONE)))
+                .isEqualTo(first);
+        assertThat(later(twin, (change, present) -> change.move(twin, path))).isEqualTo(first);
+        try (ReadableByteChannel copy = Files.newByteChannel(source("text"))) {
+            assertThat(later(first, (change, present) -> change.restore(first, copy)))
+                    .isEqualTo(first);
+        }
+    }
+
+    @Test
+    void aRenewedFileIsMovedWithoutTheTrash() throws Exception {
+        FileEntry first = put("renewed-move/a", "text");
+        FileEntry renewed = later(first, (change, present) -> change.register(first.path(), Attributes.NONE));
+
+        FileEntry moved = later(renewed, (change, present) -> change.move(present, FilePath.of("renewed-move/b")));
+        files().delete(moved.path());
+
+        assertThat(moved.createdAt()).isEqualTo(renewed.createdAt());
+        soon().untilAsserted(() -> assertThat(files().deleted("renewed-move/"))
+                .extracting(file -> file.entry().path())
+                .containsExactly(moved.path()));
     }
 
     @Test
@@ -943,13 +1013,14 @@ abstract class FileReplicationContract {
             put("uncalled/a", "text");
             FileEntry entry = put("called/a", "text");
             soon().until(() -> seen.size() == 2);
-            put("called/a", "text");
-            FileEntry hot = files().put(entry.path(), source("text"), HOT);
+            FileEntry renewed = put("called/a", "text");
             soon().until(() -> seen.size() == 3);
+            FileEntry hot = files().put(entry.path(), source("text"), HOT);
+            soon().until(() -> seen.size() == 4);
             files().delete(entry.path());
 
-            soon().untilAsserted(
-                            () -> assertThat(seen).containsExactly(List.of(), List.of(entry), List.of(hot), List.of()));
+            soon().untilAsserted(() -> assertThat(seen)
+                    .containsExactly(List.of(), List.of(entry), List.of(renewed), List.of(hot), List.of()));
         }
     }
 

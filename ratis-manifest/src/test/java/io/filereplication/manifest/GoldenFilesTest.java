@@ -25,14 +25,18 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.Test;
 
 /**
- * Log entries and a snapshot of format version 1, as 0.1.0 wrote them. Every later build must read them, because users
- * have such logs and snapshots. Never change these files. Only add new ones.
+ * Log entries and a snapshot of format 1, as 0.1.0 wrote them, and of format 2, as 2.0.0 wrote them. Every later build
+ * must read them, because users have such logs and snapshots. Never change these files. Only add new ones.
  */
 class GoldenFilesTest {
     private static final UUID PROCESS = new UUID(0x0123456789abcdefL, -2);
 
     private static List<ByteString> logEntries() throws IOException {
-        return new String(resource("log-entries-v1.hex"), StandardCharsets.US_ASCII)
+        return logEntries(1);
+    }
+
+    private static List<ByteString> logEntries(int format) throws IOException {
+        return new String(resource("log-entries-v" + format + ".hex"), StandardCharsets.US_ASCII)
                 .lines()
                 .map(line -> ByteString.copyFrom(HexFormat.of().parseHex(line)))
                 .toList();
@@ -54,7 +58,7 @@ class GoldenFilesTest {
                 .delete("gone/ü", version(1, 2))
                 .application("merged");
         return List.of(
-                LogEntries.open(NODE, PROCESS, Session.NONE),
+                LogEntries.open(NODE, PROCESS, Session.NONE, 1),
                 changes(
                         1,
                         0,
@@ -69,7 +73,14 @@ class GoldenFilesTest {
                         put("empty/x", "y").in(1),
                         delete("none").in(0)),
                 changes(3, 0, 1, put("late", "x").in(1)),
-                LogEntries.open(NODE, new UUID(7, 8), 1));
+                LogEntries.open(NODE, new UUID(7, 8), 1, 1));
+    }
+
+    private static List<ByteString> writtenInFormat2() {
+        return List.of(
+                LogEntries.open(NODE, PROCESS, Session.NONE, 2),
+                changes(1, 0, 2, put("a", "one").in(1)),
+                changes(2, 0, 0, new Draft().renew("a", "one", 2_000).in(1)));
     }
 
     private static ByteString changes(long sequence, long endsRound, int enablesFormat, Change... changes) {
@@ -130,6 +141,23 @@ class GoldenFilesTest {
                 .isEqualTo(ByteString.copyFrom(new byte[] {1, 2, 1}));
         assertThat(Outcome.ofCode((byte) 3)).isEqualTo(Outcome.INVALID);
         assertThat(Outcome.ofCode((byte) 4)).isEqualTo(Outcome.EXPIRED);
+    }
+
+    @Test
+    void theGoldenLogAndSnapshotOfFormat2HaveARenewedFile() throws Exception {
+        for (Manifest manifest : List.of(applied(logEntries(2)), ManifestFixture.loaded(resource("snapshot-v2.bin")))) {
+            assertThat(manifest.enabledFormat()).isEqualTo(2);
+            assertThat(manifest.get(FilePath.of("a")))
+                    .returns(Instant.ofEpochMilli(2_000), FileEntry::createdAt)
+                    .returns(new Lsn(1, 0), FileEntry::contentLsn)
+                    .returns(new Lsn(2, 0), FileEntry::lsn);
+        }
+    }
+
+    @Test
+    void thisBuildStillWritesTheGoldenBytesOfFormat2() throws Exception {
+        assertThat(writtenInFormat2()).isEqualTo(logEntries(2));
+        assertThat(ManifestFixture.snapshotOf(applied(writtenInFormat2()))).isEqualTo(resource("snapshot-v2.bin"));
     }
 
     @Test

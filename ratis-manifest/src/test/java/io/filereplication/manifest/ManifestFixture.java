@@ -77,6 +77,15 @@ final class ManifestFixture {
             return this;
         }
 
+        /** Adds a put that renews its file. */
+        Draft renew(String path, String text, long atMillis) {
+            byte[] bytes = text.getBytes(StandardCharsets.UTF_8);
+            Sha256 sha256 = Sha256.of(Sha256.newDigest().digest(bytes));
+            Instant at = Instant.ofEpochMilli(atMillis);
+            puts.add(new Change.Put(FilePath.of(path), sha256, bytes.length, at, Attributes.NONE, null, true));
+            return this;
+        }
+
         Draft delete(String path) {
             return delete(path, null);
         }

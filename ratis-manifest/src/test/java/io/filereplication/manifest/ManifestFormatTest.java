@@ -40,6 +40,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /** Log entries and snapshots that are damaged, invalid, or written by a newer build. */
 class ManifestFormatTest {
+    private static final int NEXT = LogEntries.FORMAT + 1;
     private static final UnknownFieldSet NEW_FIELD = UnknownFieldSet.newBuilder()
             .addField(99, UnknownFieldSet.Field.newBuilder().addVarint(1).build())
             .build();
@@ -87,8 +88,8 @@ class ManifestFormatTest {
                 Stream.concat(withANewField(opening).stream(), withANewField(full()).stream())
                         .map(LogEntryProto.class::cast),
                 Stream.of(
-                        full().toBuilder().setFormat(2).build(),
-                        parsed(LogEntries.changes(NODE, 1, 1, List.of(), 0, 2)),
+                        full().toBuilder().setFormat(NEXT).build(),
+                        parsed(LogEntries.changes(NODE, 1, 1, List.of(), 0, NEXT)),
                         LogEntryProto.newBuilder(opening)
                                 .clearCommand()
                                 .setUnknownFields(NEW_FIELD)
@@ -105,14 +106,14 @@ class ManifestFormatTest {
     @ParameterizedTest
     @MethodSource("entriesOfANewerBuild")
     void stopsBeforeAnEntryOfANewerBuildAndReportsTheRequiredFormat(LogEntryProto newer) {
-        assertThat(log.manifest.refusal(newer.toByteString())).contains("format 2");
+        assertThat(log.manifest.refusal(newer.toByteString())).contains("format " + NEXT);
         ApplyOutcome outcome = log.applyRaw(newer.toByteString());
 
         assertThat(outcome).isInstanceOf(ApplyOutcome.Stopped.class);
         StoppedBefore reason = log.manifest.stopped();
         assertThat(reason).isNotNull();
         assertThat(reason.index()).isEqualTo(1);
-        assertThat(reason.neededFormat()).isEqualTo(2);
+        assertThat(reason.neededFormat()).isEqualTo(NEXT);
 
         assertThat(log.applyRaw(log.next(List.of(put("b", "two").in(1)), 0))).isEqualTo(outcome);
         log.manifest.advanceTo(7);
@@ -125,7 +126,7 @@ class ManifestFormatTest {
     void resumesAtTheSameEntryAfterTheUpgrade() throws Exception {
         log.apply(put("a", "one"));
         long epoch = log.session().epoch();
-        ByteString enable = LogEntries.changes(NODE, epoch, 2, List.of(), 0, 2);
+        ByteString enable = LogEntries.changes(NODE, epoch, 2, List.of(), 0, NEXT);
         ByteString newer =
                 parsed(LogEntries.changes(
                                 NODE,
@@ -135,18 +136,18 @@ class ManifestFormatTest {
                                 0,
                                 0))
                         .toBuilder()
-                        .setFormat(2)
+                        .setFormat(NEXT)
                         .build()
                         .toByteString();
         assertThat(log.applyRaw(enable)).isInstanceOf(ApplyOutcome.Stopped.class);
         byte[] snapshotOfTheStoppedNode = log.snapshot();
 
-        Manifest upgraded = new Manifest(GROUP, 2);
+        Manifest upgraded = new Manifest(GROUP, NEXT);
         upgraded.loadSnapshot(new java.io.ByteArrayInputStream(snapshotOfTheStoppedNode));
         assertThat(upgraded.appliedIndex()).isEqualTo(1);
         assertThat(upgraded.apply(2, enable)).isInstanceOf(ApplyOutcome.Applied.class);
         assertThat(upgraded.apply(3, newer)).isInstanceOf(ApplyOutcome.Applied.class);
-        assertThat(upgraded.enabledFormat()).isEqualTo(2);
+        assertThat(upgraded.enabledFormat()).isEqualTo(NEXT);
         assertThat(upgraded.count()).isEqualTo(2);
 
         // The old build refuses the new build's snapshot and names the format that it needs.
@@ -154,14 +155,14 @@ class ManifestFormatTest {
         assertThatThrownBy(() -> ManifestFixture.loaded(snapshotOfTheNewBuild))
                 .isInstanceOfSatisfying(
                         UnsupportedSnapshotException.class,
-                        e -> assertThat(e.neededFormat()).isEqualTo(2));
+                        e -> assertThat(e.neededFormat()).isEqualTo(NEXT));
     }
 
     @Test
     void aKnownFormatThatWasNotEnabledChangesNothing() {
-        ManifestFixture newer = new ManifestFixture(new Manifest(GROUP, 2));
+        ManifestFixture newer = new ManifestFixture(new Manifest(GROUP, NEXT));
         ByteString entry = parsed(newer.next(List.of(put("a", "x").in(1)), 0)).toBuilder()
-                .setFormat(2)
+                .setFormat(NEXT)
                 .build()
                 .toByteString();
         assertThat(newer.manifest.refusal(entry)).contains("not enabled");
@@ -174,19 +175,19 @@ class ManifestFormatTest {
     /** Otherwise an upgraded node could not open its session, and the new format would never be enabled. */
     @Test
     void aNodeOfANewerBuildOpensItsSessionWithALeaderAndFollowersOfThisBuild() {
-        ByteString opening = LogEntries.open(NodeId.of("n2"), new UUID(3, 4), Session.NONE, 2);
+        ByteString opening = LogEntries.open(NodeId.of("n2"), new UUID(3, 4), Session.NONE, NEXT);
         assertThat(log.manifest.refusal(opening)).isNull();
         log.applied(opening);
-        assertThat(log.manifest.session(NodeId.of("n2")).format()).isEqualTo(2);
+        assertThat(log.manifest.session(NodeId.of("n2")).format()).isEqualTo(NEXT);
     }
 
     /** Another node can apply the enabling entry before the leader does, and then use the new format at once. */
     @Test
     void theLeaderAcceptsAFormatAsSoonAsItHasAcceptedTheEntryThatEnablesIt() {
-        ManifestFixture leader = new ManifestFixture(new Manifest(GROUP, 2));
+        ManifestFixture leader = new ManifestFixture(new Manifest(GROUP, NEXT));
         long epoch = leader.session().epoch();
-        ByteString enable = LogEntries.changes(NODE, epoch, 1, List.of(), 0, 2);
-        ByteString next = full().toBuilder().setFormat(2).build().toByteString();
+        ByteString enable = LogEntries.changes(NODE, epoch, 1, List.of(), 0, NEXT);
+        ByteString next = full().toBuilder().setFormat(NEXT).build().toByteString();
         assertThat(leader.manifest.refusal(next)).contains("not enabled");
 
         assertThat(leader.manifest.refusal(enable)).isNull();
@@ -369,7 +370,7 @@ class ManifestFormatTest {
         assertThat(snapshot(header, entry, session)).isEqualTo(log.snapshot());
 
         List<byte[]> newer = new ArrayList<>();
-        newer.add(snapshot(header.toBuilder().setEnabledFormat(2).build(), entry, session));
+        newer.add(snapshot(header.toBuilder().setEnabledFormat(NEXT).build(), entry, session));
         for (Message each : withANewField(header)) {
             newer.add(snapshot(each, entry, session));
         }
@@ -381,31 +382,50 @@ class ManifestFormatTest {
         }
         // A new kind of block; and a newer format in which even the known blocks have another content.
         newer.add(snapshot(1, List.of(Map.entry(SnapshotFormat.HEADER, header), Map.entry((byte) 'N', entry))));
-        newer.add(snapshot(2, List.of(Map.entry(SnapshotFormat.HEADER, session), Map.entry((byte) 'N', entry))));
+        newer.add(snapshot(NEXT, List.of(Map.entry(SnapshotFormat.HEADER, session), Map.entry((byte) 'N', entry))));
         assertThat(newer)
                 .hasSize(9)
                 .allSatisfy(bytes -> assertThatThrownBy(() -> ManifestFixture.loaded(bytes))
                         .isInstanceOfSatisfying(
                                 UnsupportedSnapshotException.class,
-                                e -> assertThat(e.neededFormat()).isEqualTo(2)));
+                                e -> assertThat(e.neededFormat()).isEqualTo(NEXT)));
     }
 
     /** Until the new format is enabled, an operator can return to the old build. */
     @Test
     void aSnapshotHasTheFormatThatIsEnabledAndNotTheNewestOneOfItsWriter() throws Exception {
-        ManifestFixture newer = new ManifestFixture(new Manifest(GROUP, 2));
+        ManifestFixture newer = new ManifestFixture(new Manifest(GROUP, NEXT));
         newer.open(NodeId.of("n2"), new UUID(5, 6));
         newer.apply(put("a", "one"));
         assertThat(ManifestFixture.loaded(newer.snapshot()).count()).isEqualTo(1);
 
-        newer.applied(LogEntries.changes(NODE, newer.session().epoch(), 2, List.of(), 0, 2));
+        newer.applied(LogEntries.changes(NODE, newer.session().epoch(), 2, List.of(), 0, NEXT));
         assertThatThrownBy(() -> ManifestFixture.loaded(newer.snapshot()))
                 .isInstanceOfSatisfying(
                         UnsupportedSnapshotException.class,
-                        e -> assertThat(e.neededFormat()).isEqualTo(2));
-        Manifest upgraded = new Manifest(GROUP, 2);
+                        e -> assertThat(e.neededFormat()).isEqualTo(NEXT));
+        Manifest upgraded = new Manifest(GROUP, NEXT);
         upgraded.loadSnapshot(new java.io.ByteArrayInputStream(newer.snapshot()));
-        assertThat(upgraded.enabledFormat()).isEqualTo(2);
+        assertThat(upgraded.enabledFormat()).isEqualTo(NEXT);
+    }
+
+    @Test
+    void aRenewalIsOmittedUntilItsFormatIsEnabled() {
+        LogEntries.Encoded renewal =
+                LogEntries.encode(new Draft().renew("a", "x", 1_000).in(1));
+        ByteString plain = log.next(List.of(put("a", "x").in(1)), 0);
+
+        assertThat(LogEntries.changes(NODE, 1, 1, List.of(renewal.within(1)), 0, 0))
+                .isEqualTo(plain);
+        LogEntryProto marked = parsed(LogEntries.changes(NODE, 1, 1, List.of(renewal.within(2)), 0, 0));
+        assertThat(marked.getFormat()).isEqualTo(2);
+        assertThat(marked.getChanges().getChanges(0).getPuts(0).getRenews()).isTrue();
+    }
+
+    @Test
+    void aSnapshotHidesWhichBuildsHaveTakenPart() throws Exception {
+        assertThat(log.manifest.oldestSessionFormat()).isEqualTo(LogEntries.FORMAT);
+        assertThat(ManifestFixture.loaded(log.snapshot()).oldestSessionFormat()).isZero();
     }
 
     @Test

@@ -100,6 +100,7 @@ class ManifestModelTest {
             for (NodeId node : List.of(NodeId.of("n0"), NodeId.of("n1"))) {
                 append(LogEntries.open(node, new UUID(1, log.size()), Session.NONE));
             }
+            append(LogEntries.changes(NodeId.of("n0"), 1, 1, List.of(), 0, LogEntries.FORMAT));
             int length = 20 + random.nextInt(30);
             while (log.size() < length) {
                 step();
@@ -171,11 +172,12 @@ class ManifestModelTest {
                             path,
                             TEXT_DIGESTS[size],
                             size,
-                            Instant.ofEpochMilli(log.size()),
+                            Instant.ofEpochMilli(log.size() + random.nextInt(20)), // the clocks differ
                             random.nextBoolean()
                                     ? Attributes.NONE
                                     : Attributes.of(Map.of("k", "v" + random.nextInt(2))),
-                            nextExpected(path)));
+                            nextExpected(path),
+                            random.nextBoolean()));
                 }
             }
             return new Change(random.nextInt(8) == 0 ? round - 1 : round, deletes, puts, ByteString.EMPTY);
@@ -231,15 +233,16 @@ class ManifestModelTest {
 
         private static FileEntry merged(@Nullable FileEntry now, Change.Put put, NodeId origin, Lsn at) {
             boolean same = now != null && now.hasContent(put.sha256(), put.sizeBytes());
-            if (same && now.attributes().equals(put.attributes())) {
+            if (same && !put.renews() && now.attributes().equals(put.attributes())) {
                 return now;
             }
+            boolean keepsTime = same && (!put.renews() || now.createdAt().isAfter(put.createdAt()));
             return new FileEntry(
                     put.path(),
                     put.sha256(),
                     put.sizeBytes(),
                     same ? now.originNodeId() : origin,
-                    same ? now.createdAt() : put.createdAt(),
+                    keepsTime ? now.createdAt() : put.createdAt(),
                     put.attributes(),
                     same ? now.contentLsn() : at,
                     at);

@@ -432,14 +432,15 @@ class SnapshotFilesTest {
         ManifestStateMachine machine = start();
         new ManifestFixture(machine.manifest()).apply(put("old", "x"));
         machine.pause();
-        Manifest newer = new Manifest(GROUP, 2);
+        int next = LogEntries.FORMAT + 1;
+        Manifest newer = new Manifest(GROUP, next);
         ManifestFixture log = new ManifestFixture(newer);
-        log.applied(LogEntries.changes(ManifestFixture.NODE, log.session().epoch(), 1, List.of(), 0, 2));
+        log.applied(LogEntries.changes(ManifestFixture.NODE, log.session().epoch(), 1, List.of(), 0, next));
         writeSnapshot(2, 7, newer);
         long index = newer.appliedIndex();
         machine.reinitialize();
 
-        assertThat(told).containsExactly("initialized -1", "stopped before " + index + ", needs format 2");
+        assertThat(told).containsExactly("initialized -1", "stopped before " + index + ", needs format " + next);
         assertThat(machine.manifest().get(FilePath.of("old"))).isNotNull();
         assertThat(machine.manifest().isSettled()).isTrue();
         assertThat(machine.getLastAppliedTermIndex()).isEqualTo(TermIndex.valueOf(2, index));
@@ -450,7 +451,7 @@ class SnapshotFilesTest {
 
         told.clear();
         assertThat(start().manifest().stopped()).isNotNull();
-        assertThat(told).containsExactly("stopped before " + index + ", needs format 2", "initialized -1");
+        assertThat(told).containsExactly("stopped before " + index + ", needs format " + next, "initialized -1");
     }
 
     @Test

@@ -34,13 +34,13 @@ import org.junit.jupiter.api.io.TempDir;
 final class FormatUpgradeTest {
     private static final NodeId SELF = NodeId.of("n1");
     private static final NodeId OTHER = NodeId.of("n2");
-    private static final int OLD = LogEntries.FORMAT;
-    private static final int NEW = LogEntries.FORMAT + 1;
+    private static final int OLD = 1;
+    private static final int NEW = LogEntries.FORMAT;
 
     @TempDir
     Path directory;
 
-    private final Manifest manifest = new Manifest(new GroupId(new UUID(1, 2)));
+    private Manifest manifest = new Manifest(new GroupId(new UUID(1, 2)));
     /** The formats that this process has tried to enable. */
     private final List<Integer> enabled = new ArrayList<>();
 
@@ -79,7 +79,7 @@ final class FormatUpgradeTest {
         LogEntryProto.Builder proposed = LogEntryProto.parseFrom(entry).toBuilder();
         if (!proposed.hasOpen()) {
             enabled.add(proposed.getChanges().getEnablesFormat());
-            throw new IOException("not applied, because this manifest would stop");
+            throw new IOException("not applied, so that the test can go on in the old format");
         }
         proposed.getOpenBuilder().setFormat(format);
         return ((ApplyOutcome.Applied) manifest.apply(
@@ -109,9 +109,50 @@ final class FormatUpgradeTest {
     }
 
     @BeforeEach
-    void startBothMembers() throws IOException {
+    void upgradeBothMembers() throws IOException {
+        startOther(OLD);
         start(NEW);
         startOther(NEW);
+    }
+
+    /** Replaces the log by an empty one. */
+    private void startInNewGroup() {
+        manifest = new Manifest(manifest.group());
+        start(NEW);
+    }
+
+    @Test
+    void theLastMemberOfANewGroupEnablesTheFormatWhenItsSessionOpens() throws Exception {
+        manifest = new Manifest(manifest.group());
+        startOther(NEW);
+        start(NEW);
+
+        upgrade.start(() -> false, scheduler);
+        scheduler.runAll();
+
+        assertThat(enabled).containsExactly(NEW);
+    }
+
+    @Test
+    void aNewGroupWaitsForTheSessionsOfAllMembers() throws Exception {
+        startInNewGroup();
+        checkAfterHours(0);
+        assertThat(enabled).isEmpty();
+
+        startOther(NEW);
+        checkAfterHours(0);
+        assertThat(enabled).containsExactly(NEW);
+    }
+
+    @Test
+    void aGroupThatHasEverHadAnOlderMemberIsNotNew() throws Exception {
+        startInNewGroup();
+        startOther(OLD);
+        checkAfterHours(0);
+        startOther(NEW);
+        checkAfterHours(23);
+
+        assertThat(enabled).isEmpty();
     }
 
     @Test

@@ -281,7 +281,7 @@ class RecoveryTest {
     void aNewerFormatAndWrongDirectoriesAreRejected() throws IOException {
         byte[] snapshot = Files.readAllBytes(
                 RaftDirectory.list(logOf(home).resolve("sm"), "snapshot.*[0-9]").get(0));
-        int format = new String(snapshot, StandardCharsets.ISO_8859_1).indexOf("\0\0\0" + (char) LogEntries.FORMAT);
+        int format = "FRMANIF\n".length();
         int end = snapshot.length - Sha256.BYTES;
         ByteBuffer.wrap(snapshot).putInt(format, LogEntries.FORMAT + 1);
         ByteBuffer.wrap(snapshot).put(end, Sha256.newDigest().digest(Arrays.copyOf(snapshot, end)));

@@ -573,7 +573,7 @@ final class Callers {
                 request.reuse(target, contentOf(source), source.attributes());
                 change.move(source, target);
             } else if (what == 8) {
-                change.restore(at(target, source), request.put(target, contentOf(source), Attributes.NONE));
+                change.restore(at(target, source), request.restore(target, contentOf(source)));
             } else {
                 Attributes attributes = attributes();
                 request.reuse(target, contentOf(source), attributes);

@@ -146,6 +146,10 @@ final class Promises {
         private final long step;
         private final long round;
         private final List<Asked> files = new ArrayList<>();
+        /** The end of the log at the call, or -1 if the caller's node does not renew files yet. */
+        private final long renewsAfter;
+
+        private final List<FilePath> restored = new ArrayList<>();
         private int copies;
         private boolean hasOutcome;
 
@@ -155,12 +159,20 @@ final class Promises {
             this.step = world.kernel().steps();
             this.round = life.manifest().round();
             this.copies = world.copies();
+            this.renewsAfter =
+                    life.manifest().enabledFormat() >= 2 ? world.log().lastIndex() : -1;
         }
 
         /** The caller supplies these bytes, so each holder must hash them. */
         ReadableByteChannel put(FilePath path, byte[] content, Attributes attributes) {
             files.add(new Asked(path, book.digestOfKnown(content), attributes, true));
             return Source.file(content);
+        }
+
+        /** Like {@link #put}, but renews no file. */
+        ReadableByteChannel restore(FilePath path, byte[] content) {
+            restored.add(path);
+            return put(path, content, Attributes.NONE);
         }
 
         /** The bytes come from a file of this node. {@code content} is null if the caller does not know it. */
@@ -296,6 +308,10 @@ final class Promises {
             violated(request.life, "a caller that put " + asked.path() + " got another file: " + entry);
         } else if (!entry.attributes().equals(asked.attributes()) || !entry.equals(log.written(entry.lsn()))) {
             violated(request.life, "a caller did not get its own entry: " + entry);
+        }
+        boolean renews = asked.isSupplied() && !request.restored.contains(asked.path());
+        if (renews && counts.fails(Check.PUT_RENEWS_FILE, entry.lsn().index() <= request.renewsAfter)) {
+            violated(request.life, "a put has not renewed its file: " + entry);
         }
     }
 

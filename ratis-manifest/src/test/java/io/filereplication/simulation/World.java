@@ -5,6 +5,7 @@ import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
+import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Outcome;
 import io.filereplication.manifest.Session;
 import io.filereplication.manifest.proto.ManifestProtocol.ChangeProto;
@@ -32,6 +33,8 @@ import org.jspecify.annotations.Nullable;
 
 /** Everything there is in one simulation. */
 final class World {
+    private static final int ENTRIES_BEFORE_UPGRADE = 15;
+
     private static final long LONGEST_AMBUSH_NANOS = 20_000_000_000L;
 
     private final Kernel kernel;
@@ -233,13 +236,26 @@ final class World {
         kernel.note("log lost", 0);
     }
 
+    /** Each log begins in the oldest format, as that of an upgraded group does. */
+    private boolean enablesFormat(LogEntryProto entry) {
+        return entry.hasChanges()
+                && log.lastIndex() >= ENTRIES_BEFORE_UPGRADE
+                && log.leader().enabledFormat() < LogEntries.FORMAT;
+    }
+
+    private static ByteString withNewestFormat(LogEntryProto entry) {
+        LogEntryProto.Builder enabling = entry.toBuilder();
+        enabling.getChangesBuilder().setEnablesFormat(LogEntries.FORMAT);
+        return enabling.build().toByteString();
+    }
+
     /**
      * Appends an entry that {@code proposer} has sent, and returns the leader's reply. {@code entry} is {@code bytes},
      * parsed.
      */
     ByteString commit(Life proposer, LogEntryProto entry, ByteString bytes) {
         long round = log.leader().round();
-        ByteString reply = log.append(bytes);
+        ByteString reply = log.append(enablesFormat(entry) ? withNewestFormat(entry) : bytes);
         kernel.note("commit", log.lastIndex());
         promises.committed();
         Session session = log.leader().session(proposer.id());

@@ -101,6 +101,30 @@ final class WriterTest {
         return writer.awaitCurrent();
     }
 
+    private Change renewal(long atMillis) {
+        Instant at = Instant.ofEpochMilli(atMillis);
+        return change(List.of(), new Change.Put(path("a"), Sha256.OF_EMPTY, 0, at, Attributes.NONE, null, true));
+    }
+
+    @Test
+    void aPutRenewsItsFileIfTheFormatIsEnabledWhenItIsSentAndIsNeverRejected() {
+        open();
+        for (long atMillis : List.of(1L, 2L)) {
+            Pending put = submit(renewal(atMillis));
+            time.runAll();
+            assertThat(outcome(put)).isEqualTo(Outcome.DONE);
+            assertThat(log.manifest.get(path("a")).createdAt().toEpochMilli()).isEqualTo(1);
+        }
+
+        Pending waiting = submit(renewal(3));
+        log.open(OTHER);
+        log.commit(LogEntries.changes(OTHER, log.leader.session(OTHER).epoch(), 1, List.of(), 0, 2));
+        time.runAll();
+
+        assertThat(outcome(waiting)).isEqualTo(Outcome.DONE);
+        assertThat(log.manifest.get(path("a")).createdAt().toEpochMilli()).isEqualTo(3);
+    }
+
     private static Outcome outcome(Pending pending) {
         assertThat(pending.response()).isCompleted();
         assertThat(pending.decided()).isCompletedWithValue(pending.response().join());

@@ -168,8 +168,8 @@ final class ScanPass {
                     registered != null && registered.hasContentOf(file.entry()) && !(withDoubted && file.isDoubted());
             if (registered == null || (!isSame && !selection.wants(registered))) {
                 paths.add(file.path());
-            } else if (file.hasOlderAttributesThan(registered)) {
-                files.attributesChanged(registered); // a snapshot sends no events for changed attributes
+            } else if (file.isOutdatedBy(registered)) {
+                files.attributesChanged(registered); // a snapshot sends no events for attributes and renewals
             }
             cursor = file.path();
         }

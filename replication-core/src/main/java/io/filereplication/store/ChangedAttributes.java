@@ -13,8 +13,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Writes changed attributes to the journal for files whose content is unchanged, in the background or before the next
- * switch. Otherwise a restore would bring back the attributes that a file had when it was published. Thread-safe.
+ * Writes changed attributes and renewed creation times to the journal for files whose content is unchanged, in the
+ * background or before the next switch. Otherwise a restore would bring back those that a file had when it was
+ * published, and the {@link MoveDetector} would not recognize the move of a renewed file. Thread-safe.
  */
 final class ChangedAttributes {
     private static final Logger LOG = LoggerFactory.getLogger(ChangedAttributes.class);
@@ -58,7 +59,7 @@ final class ChangedAttributes {
         List<PublishedFile> files = new ArrayList<>();
         for (FileEntry entry : take()) {
             PublishedFile file = journal.get(entry.path());
-            if (file != null && file.hasOlderAttributesThan(entry)) {
+            if (file != null && file.isOutdatedBy(entry)) {
                 files.add(new PublishedFile(entry, file.stamp(), file.isDoubted()));
             }
         }

@@ -304,12 +304,14 @@ final class Kept {
 
     /**
      * The put of {@code ended} is over, so the proof keeps only its log index. A later restore may have the same origin
-     * and creation time, and must not be mistaken for that put.
+     * and creation time, and must not be mistaken for that put. A renewed entry has had several puts, none of them
+     * later than its creation time.
      */
     Kept putEnded(FileEntry ended) {
-        return isPromisedTo(ended)
-                ? withoutPut(Math.max(proof.index(), ended.contentLsn().index()))
-                : this;
+        if (isPromisedTo(ended)) {
+            return withoutPut(Math.max(proof.index(), ended.contentLsn().index()));
+        }
+        return proof.putAt().isAfter(ended.createdAt()) ? this : withoutPut(proof.index());
     }
 
     // Events: a shared inode.

@@ -21,7 +21,7 @@ public final class PublishedFile {
         this.inode = doubted ? ~stamp.inode() : stamp.inode();
     }
 
-    /** The registered entry at the time of publishing, or of a later change of its attributes. */
+    /** The registered entry at the time of publishing, or of a later renewal or change of its attributes. */
     public FileEntry entry() {
         return entry;
     }
@@ -68,8 +68,11 @@ public final class PublishedFile {
         return other.lsn().isAfter(entry.lsn()) && entry.hasContentOf(other);
     }
 
-    public boolean hasOlderAttributesThan(FileEntry other) {
-        return isOlderThan(other) && !entry.attributes().equals(other.attributes());
+    /** Returns true if {@code other} is a later entry of this content, with other attributes or another time. */
+    public boolean isOutdatedBy(FileEntry other) {
+        return isOlderThan(other)
+                && !(entry.attributes().equals(other.attributes())
+                        && entry.createdAt().equals(other.createdAt()));
     }
 
     /** Replaces the entry with the manifest's instance if the two are equal, so that only one stays on the heap. */

@@ -329,7 +329,9 @@ final class Reuse {
      */
     private @Nullable Kept takeFromTrash(FileEntry entry, @Nullable DeletedFile restored, LongConsumer progress)
             throws StorageException {
-        for (Trash.Place place : parts.trash().places(entry)) {
+        List<Trash.Place> places =
+                restored == null ? parts.trash().places(entry) : parts.trash().allPlaces(entry);
+        for (Trash.Place place : places) {
             Kept found = null;
             try {
                 found = kept.adopt(place.onDisk(), place.name(), entry.path(), false);

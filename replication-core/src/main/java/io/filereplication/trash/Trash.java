@@ -219,7 +219,7 @@ public final class Trash {
     }
 
     public boolean has(FileEntry entry) throws StorageException {
-        for (Place place : places(entry)) {
+        for (Place place : allPlaces(entry)) {
             if (disk.stat(place.onDisk()) != null) {
                 return true;
             }
@@ -351,6 +351,11 @@ public final class Trash {
     private boolean mayHave(FileEntry entry) {
         return !batches.isEmpty()
                 && (TrashBatch.isLarge(entry.sizeBytes()) || entry.createdAt().toEpochMilli() <= maxCreatedMillis);
+    }
+
+    /** Like {@link #places}, but also finds a file that has another creation time, because it was renewed. */
+    public List<Place> allPlaces(FileEntry entry) {
+        return places(entry.path(), entry.sha256(), entry.sizeBytes(), null);
     }
 
     /** The places at which the entry's file may be, the newest first. From memory. */

@@ -161,6 +161,24 @@ final class KeptTest {
                 .containsExactly(put, later, restore);
     }
 
+    /** The entry has the origin of its first put and the time of its last one, so it names neither of them. */
+    @Test
+    void theRemovalOfARenewedFileEndsItsEarlierPuts() {
+        FileEntry renewed = new FileEntry(
+                PUT.path(),
+                PUT.sha256(),
+                PUT.sizeBytes(),
+                PUT.originNodeId(),
+                PUT.createdAt().plusSeconds(1),
+                PUT.attributes(),
+                PUT.contentLsn(),
+                PUT.lsn());
+
+        Kept file = after(VACANT, "arrived promised").removed(lost(renewed));
+
+        assertThat(file.isPublishableAs(RESTORE, SELF)).isFalse();
+    }
+
     @Test
     void theResultOfAnOutdatedOperationDoesNotOverwriteNewerState() {
         Kept before = after(VACANT, "arrived linkAttempted removed");

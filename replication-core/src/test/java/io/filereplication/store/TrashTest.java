@@ -195,6 +195,44 @@ final class TrashTest {
         assertThat(store.deleted("").map(DeletedFile::entry)).containsExactly(second);
     }
 
+    private FileEntry renew(FileEntry entry) {
+        fixture.now = fixture.now.plusSeconds(1);
+        FileEntry renewed = new FileEntry(
+                entry.path(),
+                entry.sha256(),
+                entry.sizeBytes(),
+                entry.originNodeId(),
+                fixture.now,
+                entry.attributes(),
+                entry.contentLsn(),
+                new Lsn(++index, 0));
+        fixture.manifest.register(renewed);
+        store.attributesChanged(renewed);
+        return renewed;
+    }
+
+    @Test
+    void theJournalKeepsTheTimeOfARenewal() throws Exception {
+        FileEntry renewed = renew(put("a", SMALL));
+
+        restart();
+
+        assertThat(store.published(renewed.path()).entry().createdAt()).isEqualTo(renewed.createdAt());
+    }
+
+    @Test
+    void theEntryFromBeforeARenewalStillFindsItsFileInTheTrash() throws Exception {
+        FileEntry first = put("a", SMALL);
+        change(List.of(), SMALL, renew(first));
+        runCollection();
+        assertThat(onDisk()).hasSize(1);
+
+        assertThat(store.isInTrash(first)).isTrue();
+        try (PendingFile restored = store.keepDeleted(new DeletedFile(first, fixture.now))) {
+            assertThat(restored.sha256()).isEqualTo(first.sha256());
+        }
+    }
+
     @Test
     void filesDeletedInOneChangeHaveTheSameDeletionTime() throws Exception {
         FileEntry[] files = {put("a", SMALL), put("b", SMALL)};

@@ -334,7 +334,7 @@ public abstract class CopyCommand extends ControlCommand {
         }
         if (isMove) {
             splitter.add(ChangeStep.move(from, step.to()).expecting(step.to(), present));
-        } else if (!isEqual) {
+        } else {
             splitter.add(
                     ChangeStep.copy(from, step.to(), from.attributes().asMap()).expecting(step.to(), present));
         }

@@ -285,7 +285,11 @@ class DirectoryCommandsTest {
         assertThat(paths("onto/")).containsExactly("onto/a/1", "onto/a/2", "onto/b/2");
 
         ask("cp", "-rf", "onto/a", "onto/b").succeeds();
-        assertThat(ask("cp", "-r", "onto/a", "onto/b").succeeds().out()).isEmpty();
+        List<String> positions = fields("onto/b/", "lsn");
+        List<String> versions = fields("onto/b/", "version");
+        ask("cp", "-r", "onto/a", "onto/b").succeeds();
+        assertThat(fields("onto/b/", "lsn")).as("a copy renews").doesNotContainAnyElementsOf(positions);
+        assertThat(fields("onto/b/", "version")).isEqualTo(versions);
         ask("mv", "-r", "onto/a", "onto/b").succeeds();
         assertThat(paths("onto/")).containsExactly("onto/b/1", "onto/b/2");
         assertThat(content("onto/b/2")).isEqualTo("onto/a/2");
