@@ -7,6 +7,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -117,6 +118,16 @@ final class ChildNode {
 
     void serveS3(String host, int port, Path keys) throws IOException {
         done("s3 " + host + " " + port + " " + keys);
+    }
+
+    /** Begins one change of these files, whose names are their paths. */
+    void beginChange(List<Path> sources, int copies) throws IOException {
+        done("change " + copies + " " + sources.stream().map(Path::toString).collect(Collectors.joining(" ")));
+    }
+
+    /** Waits for the change that was begun last, and returns the time of its end. */
+    long changedNanos() throws IOException {
+        return Long.parseLong(process.send("changed"));
     }
 
     private Submitted timed(String command) throws IOException {

@@ -2,12 +2,14 @@ package io.filereplication.benchmark;
 
 import io.filereplication.benchmark.LinksSettings.Row;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.function.ToDoubleFunction;
 
 /**
  * Measures groups whose members are behind links of a limited rate. Times are multiples of the limit, which is the time
@@ -23,6 +25,10 @@ final class LinksBenchmark {
 
     private static final int BURST_KIB = 256;
     private static final int TREE_FILES = 2_000;
+    private static final int SHARDS = 8;
+    private static final long MEDIUM_BYTES = 2 << 20;
+    private static final int MEDIUM_PUTS = 5;
+    private static final int PARTS = 4;
     private static final int COMMITS_PER_SECOND = 50;
     private static final int IDLE_SECONDS = 5;
     private static final int SLOWER = 10;
@@ -30,6 +36,7 @@ final class LinksBenchmark {
     private static final long FIRST_BYTES = 200_000;
 
     private static final long POLL_MILLIS = 10;
+    private static final long ARRIVAL_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(5);
 
     private final Workspace workspace;
     private final Report report;
@@ -110,6 +117,19 @@ final class LinksBenchmark {
 
     private record Commits(CommitProbe.Latencies idle, CommitProbe.Latencies busy) {}
 
+    /**
+     * The result of a large change with other puts beside it.
+     *
+     * @param change limits until the change returned
+     * @param originCopies bytes that the origin sent, over the size of all files
+     * @param mediumSeconds the median time of a put of 2 MiB, until it returned, or until it was everywhere if it
+     *     waited for no copy
+     * @param partsSeconds the time of an upload in parts, or NaN
+     */
+    private record Beside(double change, double originCopies, double mediumSeconds, double partsSeconds) {}
+
+    private record Shards(Beside one, Beside many) {}
+
     /** The measurements of one group. Each ends when the links are idle again. */
     private final class Trial {
         private final ShapedNetwork network;
@@ -158,6 +178,7 @@ final class LinksBenchmark {
                             c -> c.busy().p99() - c.idle().p99());
                 }
                 case TREE -> add("tree", "<= 1.5", this::tree);
+                case SHARDS -> measureShards();
                 case SLOW -> add("others_of_slow_member", "<= 1.5", this::slowMember);
                 case KILL -> add("others_of_killed_relay", "<= 1.8", this::killedRelay);
                 case SYNCTHING -> throw new IllegalArgumentException(row + " has its own group");
@@ -222,6 +243,85 @@ final class LinksBenchmark {
             long begun = System.nanoTime();
             origin.register("tree");
             return (lastPublishedNanos(nodes.others(), TREE_FILES) - begun) / 1e9 / limitSeconds(tree.bytes());
+        }
+
+        /** A change that waits for one copy reaches the voters as any change reaches a listener. */
+        private void measureShards() throws Exception {
+            Runs<Shards> held = Runs.of(1, 1, () -> shards(size / 2 + 1));
+            report.addMeasured(name("shards"), "limits", "<= 1.3", held, run -> run.many().change());
+            report.addMeasured(name("shards_origin_sends"), "copies", "<= 1.2", held, run -> run.many().originCopies());
+            addBeside("put", held, Beside::mediumSeconds);
+            addBeside("parts", held, Beside::partsSeconds);
+            addBeside("arrival", Runs.of(1, 1, () -> shards(1)), Beside::mediumSeconds);
+        }
+
+        private void addBeside(String what, Runs<Shards> runs, ToDoubleFunction<Beside> seconds) {
+            ToDoubleFunction<Shards> besideOne = run -> seconds.applyAsDouble(run.one());
+            report.addMeasured(name(what + "_beside_file"), "s", runs, besideOne);
+            report.addMeasured(
+                    name(what + "_beside_shards"),
+                    "times",
+                    "<= 2",
+                    runs,
+                    run -> seconds.applyAsDouble(run.many()) / besideOne.applyAsDouble(run));
+        }
+
+        private Shards shards(int copies) throws Exception {
+            return new Shards(beside(1, settings.bytes(), copies), beside(SHARDS, settings.bytes() / 4, copies));
+        }
+
+        private Beside beside(int count, long bytes, int copies) throws Exception {
+            long storedBefore = storedBytes;
+            List<Path> sources = new ArrayList<>();
+            for (int i = 0; i < count; i++) {
+                sources.add(newSource(bytes));
+            }
+            long sentBefore = network.sentBytes(nodes.numberOf(origin));
+            long begun = System.nanoTime();
+            origin.beginChange(sources, copies);
+            TimeUnit.SECONDS.sleep(1);
+
+            long[] mediumNanos = new long[MEDIUM_PUTS];
+            for (int i = 0; i < MEDIUM_PUTS; i++) {
+                Path source = newSource(MEDIUM_BYTES);
+                String path = source.getFileName().toString();
+                ChildNode.Submitted put = origin.submit(path, source, copies);
+                mediumNanos[i] = (copies > 1 ? put.doneNanos() : everywhereNanos(path)) - put.begunNanos();
+                sources.add(source);
+            }
+            double partsSeconds = Double.NaN;
+            if (copies > 1) {
+                Path source = newSource(PARTS * PART_BYTES);
+                ChildNode.Submitted put = origin.stream(
+                        source.getFileName().toString(), source, PART_BYTES, settings.mbit(), PARTS);
+                partsSeconds = (put.doneNanos() - put.begunNanos()) / 1e9;
+                sources.add(source);
+            }
+
+            double changeSeconds = (origin.changedNanos() - begun) / 1e9;
+            long unused = lastPublishedNanos(nodes.others(), sources.size());
+            long sent = network.sentBytes(nodes.numberOf(origin)) - sentBefore;
+            for (Path source : sources) {
+                Workspace.delete(source);
+            }
+            long allBytes = storedBytes - storedBefore;
+            return new Beside(
+                    changeSeconds / limitSeconds(allBytes),
+                    (double) sent / allBytes,
+                    Result.quantile(mediumNanos, 0.5) / 1e9,
+                    partsSeconds);
+        }
+
+        /** Polls the members' disks, because their count of published files includes those of the large change. */
+        private long everywhereNanos(String path) throws IOException, InterruptedException {
+            long until = System.nanoTime() + ARRIVAL_TIMEOUT_NANOS;
+            while (!nodes.others().stream().allMatch(member -> Files.exists(member.files().resolve(path)))) {
+                if (System.nanoTime() - until > 0) {
+                    throw new IOException(path + " has not reached every member");
+                }
+                TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+            }
+            return System.nanoTime();
         }
 
         /** Slows down the member that gets the first bytes, because the most members can depend on it. */

@@ -29,6 +29,7 @@ record LinksSettings(Set<Row> rows, List<Integer> nodes, int mbit, long bytes) {
         STREAM,
         COMMITS,
         TREE,
+        SHARDS,
         SLOW,
         KILL,
         SYNCTHING

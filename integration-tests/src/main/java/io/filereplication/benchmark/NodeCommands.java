@@ -47,6 +47,8 @@ import org.jspecify.annotations.Nullable;
  *   leader                 true if this node is the leader, or false
  *   put PATH FILE ...      "ok" after all files are registered and published on this node
  *   submit PATH FILE N     puts one file with N copies: time of begin and end
+ *   change N FILE ...      "ok" after a change with N copies has begun. Each file's name is its path
+ *   changed                waits for that change: time of its end
  *   beside PREFIX FILE ATOMIC N  puts N files in turn, while other threads put groups of files, as one change
  *                                each if ATOMIC is true: p99 in nanoseconds
  *   stream PATH FILE PART MBIT N  puts one file as a client at this rate would, in parts of PART bytes,
@@ -82,6 +84,7 @@ final class NodeCommands {
     private final MemoryPeaks memory;
     private final PauseCommands pauses;
     private final Semaphore newViews = new Semaphore(0);
+    private CompletableFuture<Long> changedNanos = CompletableFuture.completedFuture(0L);
     private @Nullable CommitProbe commits;
     private @Nullable FollowedViews views;
 
@@ -98,6 +101,8 @@ final class NodeCommands {
             case "leader" -> Boolean.toString(isLeader());
             case "put" -> put(arguments);
             case "submit" -> submit(arguments.get(0), Path.of(arguments.get(1)), Integer.parseInt(arguments.get(2)));
+            case "change" -> change(Integer.parseInt(arguments.get(0)), arguments.subList(1, arguments.size()));
+            case "changed" -> Long.toString(changedNanos.get(TIMEOUT_SECONDS, TimeUnit.SECONDS));
             case "beside" ->
                 beside(
                         arguments.get(0),
@@ -175,6 +180,17 @@ final class NodeCommands {
                     .commit();
         }
         return begun + " " + System.nanoTime();
+    }
+
+    private String change(int copies, List<String> sources) throws Exception {
+        try (FileChange change = node.files().change()) {
+            for (String name : sources) {
+                Path source = Path.of(name);
+                change.put(FilePath.of(source.getFileName().toString()), source, Attributes.NONE);
+            }
+            changedNanos = change.copies(copies).commitAsync().thenApply(entries -> System.nanoTime());
+        }
+        return "ok";
     }
 
     private String beside(String prefix, Path source, boolean isAtomic, int samples) throws Exception {
