@@ -94,7 +94,7 @@ public final class DataConnections implements AutoCloseable {
     DataStreamConnection get(RaftGroupId group, RaftPeer member, Lane lane)
             throws FetchException, InterruptedException {
         String address = addressOf(member);
-        Key key = new Key(new Route(member.getId(), address, lane), lane == Lane.BULK ? group : null);
+        Key key = new Key(new Route(member.getId(), address, lane), lane == Lane.SMALL ? null : group);
         DataStreamConnection known;
         DataStreamConnection fresh;
         synchronized (this) {

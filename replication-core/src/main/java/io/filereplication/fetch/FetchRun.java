@@ -14,6 +14,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.Set;
 import java.util.function.BiConsumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -50,6 +51,11 @@ final class FetchRun {
     private static final Duration HEAD_START = Duration.ofMillis(10);
     /** The time between two reports of {@link SignOfLife#BYTES}. A fast link delivers its chunks sooner. */
     private static final Duration SIGN_INTERVAL = Duration.ofMillis(500);
+
+    /** A fetch overtakes those that are this many times as large. */
+    private static final int OVERTAKING_FACTOR = 4;
+    /** Smaller fetches end too soon to be worth another connection. */
+    private static final long MIN_OVERTAKEN_BYTES = 32L << 20;
 
     private final NodeId firstPeer;
     private final PeerSessions sessions;
@@ -171,6 +177,8 @@ final class FetchRun {
      * needs less memory and does not poll.
      */
     void run() throws FetchException, InterruptedException {
+        Set<FetchRun> runs = health.of(firstPeer).runs;
+        runs.add(this);
         try {
             while (!isOver() && fillWindow()) {
                 Request head = window.get(0);
@@ -182,6 +190,7 @@ final class FetchRun {
                 } while (head.exchange != null && head.exchange.isWithinPacket());
             }
         } finally {
+            runs.remove(this);
             withdraw(request -> true);
         }
     }
@@ -375,14 +384,27 @@ final class FetchRun {
                         .noneMatch(other -> other.peer.equals(peer) && other.exchange != null && !other.hasArrived())) {
             stripes.begins(peer, waiting.nanoTime());
         }
-        // Uploads always use the bulk connection. They often arrive in single chunks, which would otherwise delay small
-        // puts.
-        boolean isUpload = files.get(0).entry().sizeBytes() == Arrival.UNKNOWN_SIZE;
-        Lane lane = stripes == null && !isUpload
-                ? sessions.lane(peer, request.outstandingBytes, waiting.nanoTime())
-                : Lane.BULK;
-        request.exchange = sessions.send(peer, session, session.request(request.step.ranges()), lane);
+        request.exchange = sessions.send(peer, session, session.request(request.step.ranges()), lane(request));
         request.restartTimeouts();
+    }
+
+    private Lane lane(Request request) {
+        if (stripes != null) {
+            return Lane.BULK;
+        }
+        // Uploads often arrive in single chunks, which would delay small puts on their connection.
+        boolean isUpload = files.get(0).entry().sizeBytes() == Arrival.UNKNOWN_SIZE;
+        if (!isUpload && sessions.lane(firstPeer, request.outstandingBytes, waiting.nanoTime()) == Lane.SMALL) {
+            return Lane.SMALL;
+        }
+        long overtakenBytes = Math.max(MIN_OVERTAKEN_BYTES, OVERTAKING_FACTOR * bytes());
+        long larger = health.of(firstPeer).runs.stream().filter(other -> other.bytes() >= overtakenBytes).count();
+        return larger > 1 ? Lane.OVERTAKING : Lane.BULK;
+    }
+
+    /** The size of all files. An upload counts as far as it has grown. Any thread may call this. */
+    private long bytes() {
+        return files.stream().mapToLong(FileReception::end).sum();
     }
 
     private void receive(Request request, Exchange exchange, long nanos)

@@ -3,7 +3,7 @@ package io.filereplication.fetch;
 import io.filereplication.wire.Protocol;
 
 /**
- * One of the two connections to a peer. Handshakes, control requests and small files have their own connection, so that
+ * One of the connections to a peer. Handshakes, control requests and small files have their own connection, so that
  * they are never blocked behind large files.
  *
  * <p>Priorities within one connection would not help, because the kernel's buffers ignore them.
@@ -12,7 +12,12 @@ public enum Lane {
     /** Handshakes, hold and snapshot list requests, and small range requests. */
     SMALL,
     /** Larger range requests, and all ranges of striped fetches and uploads. */
-    BULK;
+    BULK,
+    /**
+     * Replaces {@link #BULK} for a file beside several much larger ones. It then gets half of the link, however many
+     * they are.
+     */
+    OVERTAKING;
 
     /** On a slow link, more bytes would delay hold responses and the renewal of leases for many seconds. */
     private static final int SMALL_BYTES_OF_SLOW_LINK = 64 << 10;

@@ -2,6 +2,8 @@ package io.filereplication.fetch;
 
 import io.filereplication.time.Ticker;
 import java.time.Duration;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -55,6 +57,9 @@ final class PeerRecord {
     final SilenceLimit grace = new SilenceLimit(Chain.GRACE, Chain.MAX_GRACE);
     /** Until this time, the peer counts as a relay that does not begin its files. Guarded by {@link Chain}. */
     long absentUntil;
+
+    /** The fetches from the peer that are running now. */
+    final Set<FetchRun> runs = ConcurrentHashMap.newKeySet();
 
     // Each strategy guards its own part.
     final Chain.Batch batch = new Chain.Batch();

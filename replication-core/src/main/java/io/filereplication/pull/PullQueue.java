@@ -8,6 +8,8 @@ import io.filereplication.pull.Pull.Queued;
 import io.filereplication.wire.Protocol;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
@@ -29,11 +31,20 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  *
  * <p>A priority for small files would starve large ones, and a lower limit for large files would leave a worker idle.
- * Only the {@link Owner} uses this class.
+ *
+ * <p>If large files occupy all their workers, a new file that is much smaller than each of them <em>overtakes</em> with
+ * an extra worker. It could otherwise wait for hours behind the shards of a model. The running files are not
+ * interrupted, because each would have to be hashed again.
+ *
+ * <p>Only the {@link Owner} uses this class.
  */
 final class PullQueue {
     /** Two workers hold small files, so that one batch is fsynced while the next one arrives. */
     static final int SMALL_HOLD_WORKERS = 2;
+    /** The extra workers of each line of large files. With the second, a small shard can be overtaken too. */
+    static final int OVERTAKING_WORKERS = 2;
+    /** A file overtakes if each running file of its line is at least this many times as large. */
+    private static final int OVERTAKING_FACTOR = 4;
     /**
      * The smallest batch into which waiting small files are divided among the workers. Smaller batches cost more than
      * their parallelism gains.
@@ -45,7 +56,11 @@ final class PullQueue {
         final Purpose purpose;
         private final boolean isSmall;
         private final NavigableMap<Long, Pull> byTurn = new TreeMap<>();
-        private int workers;
+        /** The pulls of {@link #byTurn} that may overtake, the smallest first. */
+        private final NavigableMap<Rank, Pull> bySize =
+                new TreeMap<>(Comparator.comparingLong(Rank::sizeBytes).thenComparingLong(Rank::turn));
+        /** For each busy worker, the size of its first file. */
+        private final List<Long> running = new ArrayList<>();
         /** The number of pulls in this line that fetch a newly registered file. */
         private int newFiles;
 
@@ -54,6 +69,11 @@ final class PullQueue {
             this.isSmall = isSmall;
         }
     }
+
+    private record Rank(long sizeBytes, long turn) {}
+
+    /** A reserved worker of {@code line}, and its pulls. */
+    record Worker(Line line, List<Pull> pulls) {}
 
     private final int workers;
     private final int newFileAllowance;
@@ -95,12 +115,16 @@ final class PullQueue {
     void add(Pull pull, Queued place) {
         Line line = line(place.purpose(), isSmall(pull.entry));
         line.byTurn.put(place.turn(), pull);
+        if (!line.isSmall && (place.hold() != null || !pull.occasion.isCatchingUp())) {
+            line.bySize.put(new Rank(pull.entry.sizeBytes(), place.turn()), pull);
+        }
         line.newFiles += pull.occasion == Occasion.REGISTERED && line.purpose == Purpose.FETCH ? 1 : 0;
     }
 
     void remove(Pull pull, Queued place) {
         Line line = line(place.purpose(), isSmall(pull.entry));
         line.byTurn.remove(place.turn());
+        line.bySize.remove(new Rank(pull.entry.sizeBytes(), place.turn()));
         line.newFiles -= pull.occasion == Occasion.REGISTERED && line.purpose == Purpose.FETCH ? 1 : 0;
     }
 
@@ -118,7 +142,7 @@ final class PullQueue {
     }
 
     int workers(Purpose purpose) {
-        return line(purpose, true).workers + line(purpose, false).workers;
+        return line(purpose, true).running.size() + line(purpose, false).running.size();
     }
 
     /** The line of this purpose that has the oldest pull and a free worker; null if there is none. */
@@ -133,20 +157,43 @@ final class PullQueue {
     }
 
     private boolean mayStart(Line line) {
-        return !line.byTurn.isEmpty()
-                && switch (line.purpose) {
-                    case FETCH -> line.workers < workers && workers(Purpose.FETCH) <= workers;
-                    case HOLD -> line.workers < (line.isSmall ? SMALL_HOLD_WORKERS : workers);
-                    case VERIFY -> workers(Purpose.VERIFY) == 0;
-                };
+        return !line.byTurn.isEmpty() && (hasFreeWorker(line) || overtaker(line) != null);
+    }
+
+    private boolean hasFreeWorker(Line line) {
+        int busy = line.running.size();
+        return switch (line.purpose) {
+            case FETCH -> busy < workers && busyFetching(true) + busyFetching(false) <= workers;
+            case HOLD -> busy < (line.isSmall ? SMALL_HOLD_WORKERS : workers);
+            case VERIFY -> workers(Purpose.VERIFY) == 0;
+        };
+    }
+
+    /** The extra workers do not count, because they would take the last worker of the small files. */
+    private int busyFetching(boolean isSmall) {
+        return Math.min(workers, line(Purpose.FETCH, isSmall).running.size());
+    }
+
+    /** Returns the pull that may have an extra worker now, or null. */
+    private @Nullable Pull overtaker(Line line) {
+        if (line.bySize.isEmpty() || line.running.isEmpty() || line.running.size() >= workers + OVERTAKING_WORKERS) {
+            return null;
+        }
+        Pull smallest = line.bySize.firstEntry().getValue();
+        return smallest.entry.sizeBytes() <= Collections.min(line.running) / OVERTAKING_FACTOR ? smallest : null;
     }
 
     /**
-     * Reserves a worker of this line until {@link #release}, and returns the pulls for that worker. They stay in the
-     * line until their state changes.
+     * Reserves a worker of this line until {@link #release}. The pulls for that worker stay in the line until their
+     * state changes.
      */
-    List<Pull> take(Line line, long nowNanos) {
-        line.workers++;
+    Worker take(Line line, long nowNanos) {
+        Pull first = hasFreeWorker(line) ? first(line, nowNanos) : Objects.requireNonNull(overtaker(line));
+        line.running.add(first.entry.sizeBytes());
+        return new Worker(line, line.isSmall && line.purpose != Purpose.VERIFY ? batch(line, first) : List.of(first));
+    }
+
+    private static Pull first(Line line, long nowNanos) {
         Pull first = line.byTurn.firstEntry().getValue();
         if (line.purpose == Purpose.HOLD) {
             // Files that a put still waits for go first, so that the backlog of a slow voter does not delay a quorum.
@@ -157,11 +204,11 @@ final class PullQueue {
                     .findFirst()
                     .orElse(first);
         }
-        return line.isSmall && line.purpose != Purpose.VERIFY ? batch(line, first) : List.of(first);
+        return first;
     }
 
-    void release(Line line) {
-        line.workers--;
+    void release(Worker worker) {
+        worker.line().running.remove(Long.valueOf(worker.pulls().get(0).entry.sizeBytes()));
     }
 
     /**

@@ -464,6 +464,47 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
+    void aFileBesideSeveralMuchLargerOnesHasItsOwnConnection() throws InterruptedException {
+        byte[] content = SampleFiles.content(1, 2 * MIB);
+        FileEntry medium = peer.hold("medium", 5, content);
+        FileEntry shard = peer.hold("shard", 6, new byte[32 * MIB]);
+        List<Integer> overtaking = new ArrayList<>();
+        Runnable fetchMedium = () -> {
+            assertThat(fetchUninterrupted(item(medium, content, 0))).isEqualTo(new FetchOutcome.Received(2 * MIB));
+            overtaking.add(network.sentRequests(Lane.OVERTAKING));
+        };
+
+        whileFetching(shard, () -> {
+            fetchMedium.run();
+            whileFetching(shard, fetchMedium);
+        });
+        fetchMedium.run();
+
+        assertThat(overtaking).as("beside one, two and no large files").containsExactly(0, 1, 1);
+    }
+
+    /** Runs {@code action} after the first chunk of {@code entry}, and then cancels that fetch. */
+    private void whileFetching(FileEntry entry, Runnable action) {
+        AtomicBoolean hasRun = new AtomicBoolean();
+        fetchUninterrupted(new ResumableFile(new MemoryPartialFile(entry, new byte[0], 0))
+                .item(
+                        bytes -> {
+                            if (!hasRun.getAndSet(true)) {
+                                action.run();
+                            }
+                        },
+                        hasRun::get));
+    }
+
+    private FetchOutcome fetchUninterrupted(FetchItem item) {
+        try {
+            return fetch(item);
+        } catch (InterruptedException e) {
+            throw new AssertionError(e);
+        }
+    }
+
+    @Test
     void aPeerRestartLogsNoWarningButAWrongSecretAfterwardsDoes() throws Exception {
         byte[] content = SampleFiles.content(1, 10);
         FileEntry entry = peer.hold("f", 5, content);
