@@ -248,8 +248,14 @@ final class LinksBenchmark {
         /** A change that waits for one copy reaches the voters as any change reaches a listener. */
         private void measureShards() throws Exception {
             Runs<Shards> held = Runs.of(1, 1, () -> shards(size / 2 + 1));
-            report.addMeasured(name("shards"), "limits", "<= 1.3", held, run -> run.many().change());
-            report.addMeasured(name("shards_origin_sends"), "copies", "<= 1.2", held, run -> run.many().originCopies());
+            report.addMeasured(
+                    name("shards"), "limits", "<= 1.3", held, run -> run.many().change());
+            report.addMeasured(
+                    name("shards_origin_sends"),
+                    "copies",
+                    "<= 1.2",
+                    held,
+                    run -> run.many().originCopies());
             addBeside("put", held, Beside::mediumSeconds);
             addBeside("parts", held, Beside::partsSeconds);
             addBeside("arrival", Runs.of(1, 1, () -> shards(1)), Beside::mediumSeconds);
@@ -292,8 +298,8 @@ final class LinksBenchmark {
             double partsSeconds = Double.NaN;
             if (copies > 1) {
                 Path source = newSource(PARTS * PART_BYTES);
-                ChildNode.Submitted put = origin.stream(
-                        source.getFileName().toString(), source, PART_BYTES, settings.mbit(), PARTS);
+                ChildNode.Submitted put =
+                        origin.stream(source.getFileName().toString(), source, PART_BYTES, settings.mbit(), PARTS);
                 partsSeconds = (put.doneNanos() - put.begunNanos()) / 1e9;
                 sources.add(source);
             }
@@ -315,7 +321,8 @@ final class LinksBenchmark {
         /** Polls the members' disks, because their count of published files includes those of the large change. */
         private long everywhereNanos(String path) throws IOException, InterruptedException {
             long until = System.nanoTime() + ARRIVAL_TIMEOUT_NANOS;
-            while (!nodes.others().stream().allMatch(member -> Files.exists(member.files().resolve(path)))) {
+            while (!nodes.others().stream()
+                    .allMatch(member -> Files.exists(member.files().resolve(path)))) {
                 if (System.nanoTime() - until > 0) {
                     throw new IOException(path + " has not reached every member");
                 }

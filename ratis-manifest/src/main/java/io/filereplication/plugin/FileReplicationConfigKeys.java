@@ -171,8 +171,9 @@ public interface FileReplicationConfigKeys {
         /**
          * The maximum number of workers that fetch large files (over 1 MiB). Small files have the same limit.
          *
-         * <p>Both share a pool with one extra worker, so that neither can block the other. Up to two more workers fetch new files that are much smaller than those being fetched. With less than 274 MiB of
-         * direct memory, the default is lower.
+         * <p>Both share a pool with one extra worker, so that neither can block the other. Up to two more workers fetch
+         * new files that are much smaller than those being fetched. With less than 274 MiB of direct memory, the
+         * default is lower.
          */
         String WORKERS_KEY = PREFIX + ".workers";
 

@@ -398,7 +398,9 @@ final class FetchRun {
             return Lane.SMALL;
         }
         long overtakenBytes = Math.max(MIN_OVERTAKEN_BYTES, OVERTAKING_FACTOR * bytes());
-        long larger = health.of(firstPeer).runs.stream().filter(other -> other.bytes() >= overtakenBytes).count();
+        long larger = health.of(firstPeer).runs.stream()
+                .filter(other -> other.bytes() >= overtakenBytes)
+                .count();
         return larger > 1 ? Lane.OVERTAKING : Lane.BULK;
     }
 

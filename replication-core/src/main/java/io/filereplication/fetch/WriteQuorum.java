@@ -17,6 +17,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -47,6 +48,9 @@ import org.slf4j.LoggerFactory;
  * registration takes effect only in the recorded round. A need that is still waiting when the voters change is
  * restarted.
  *
+ * <p>A large change may wait for hours. Meanwhile it repeats the requests that it no longer polls as
+ * <em>reminders</em>, because a member's scan deletes the unregistered files that nobody requests.
+ *
  * <p>Files are offered to all voters, which relay them to each other. In a group that does not relay, larger files are
  * offered to as many voters as are needed, and to another voter if one of them fails. Listeners get only
  * {@linkplain #offer offers}: they would use this node's link before the commit, and those that hang would occupy the
@@ -61,6 +65,9 @@ public final class WriteQuorum {
      * wait for the same member.
      */
     public static final int WORKERS = 24;
+
+    /** The time between two reminders of a file. */
+    public static final Duration REMINDER_INTERVAL = Duration.ofSeconds(20);
 
     private static final Logger LOG = LoggerFactory.getLogger(WriteQuorum.class);
     private static final int MAX_MESSAGES_PER_QUEUE = 2;
@@ -214,6 +221,7 @@ public final class WriteQuorum {
         private Set<NodeId> voters = Set.of();
         private long round;
         private long begunNanos;
+        private long remindedNanos;
         /** The number of files that still lack holders. */
         private int missing;
 
@@ -334,6 +342,8 @@ public final class WriteQuorum {
         boolean isRejected;
         /** True after the first response or failure. */
         boolean isRepeated;
+        /** True once the request is only repeated as a reminder. Its responses are then no sign of progress. */
+        boolean isReminder;
 
         HoldRequest(Wanted wanted, Member member, long now) {
             this.wanted = wanted;
@@ -342,12 +352,29 @@ public final class WriteQuorum {
         }
 
         FileToHold file() {
-            return wanted.verified.contains(member.id) ? wanted.file.withTrust(true) : wanted.file;
+            return isHeld() || wanted.verified.contains(member.id) ? wanted.file.withTrust(true) : wanted.file;
+        }
+
+        boolean isHeld() {
+            return wanted.holders.contains(member.id);
+        }
+
+        boolean isOver() {
+            return isReminder ? wanted.isSuperseded || wanted.need.held.isDone() : wanted.isOver();
+        }
+
+        /**
+         * The bytes that count against the limits of a message. The polls of large files share a message, because a put
+         * would otherwise wait one round trip for each shard of another change.
+         */
+        long messageBytes() {
+            long size = wanted.file.sizeBytes();
+            return isReminder || (isRepeated && Chain.isRelayed(size)) ? 0 : size;
         }
 
         /** Bulk work gains nothing from one round trip less, and the tag over inline bytes costs processor time. */
         boolean mayCarryBytes() {
-            return wanted.isNew && !isRepeated && !wanted.need.isBulk;
+            return wanted.isNew && !isRepeated && !isReminder && !wanted.need.isBulk;
         }
 
         /** Returns true if the member's progress on other files counts for this one. */
@@ -491,6 +518,7 @@ public final class WriteQuorum {
                 need.round = round;
                 need.voters = Set.copyOf(voters);
                 need.begunNanos = scheduler.nanoTime();
+                need.remindedNanos = need.begunNanos;
                 var unused = need.held.whenComplete((held, failure) -> forget(need));
                 need.batch = batch;
                 Map<FileToHold, Set<NodeId>> verified = takeVerified(need);
@@ -556,8 +584,8 @@ public final class WriteQuorum {
     }
 
     /**
-     * Fails each {@link Need} whose wait for a quorum has timed out. Call this once a second, because a request to a
-     * member may hang or wait in its queue. Never blocks.
+     * Fails each {@link Need} whose wait for a quorum has timed out, and sends the reminders. Call this once a second,
+     * because a request to a member may hang or wait in its queue. Never blocks.
      *
      * @param withoutFiles the members with which no files can be exchanged, each with the reason. They time out after
      *     only 10 s
@@ -567,7 +595,10 @@ public final class WriteQuorum {
         List<Wanted> slow = new ArrayList<>();
         synchronized (this) {
             blocked = Map.copyOf(withoutFiles);
-            open.stream().takeWhile(need -> !isWithin(SLOW, need.begunNanos)).forEach(need -> slow.addAll(need.files));
+            open.stream().takeWhile(need -> !isWithin(SLOW, need.begunNanos)).forEach(need -> {
+                slow.addAll(need.files);
+                remindIfDue(need);
+            });
         }
         Optional<String> stall = Optional.empty();
         for (Wanted wanted : slow) {
@@ -580,9 +611,49 @@ public final class WriteQuorum {
         return stall;
     }
 
+    /** Also reminds the voters that the quorum of a file did not need, because they go on fetching it. */
+    private void remindIfDue(Need need) {
+        if (!need.isPut || isWithin(REMINDER_INTERVAL, need.remindedNanos)) {
+            return;
+        }
+        need.remindedNanos = scheduler.nanoTime();
+        for (Wanted wanted : need.files) {
+            for (HoldRequest request : wanted.requests) {
+                boolean isUnneeded = wanted.isOver() && request.isRepeated && !request.isRejected;
+                boolean isUnanswered = request.isReminder && request.isPending;
+                if ((request.isHeld() || isUnneeded) && !isUnanswered) {
+                    request.isReminder = true;
+                    enqueue(request);
+                }
+            }
+        }
+    }
+
+    /** The bytes of a change that a quorum has, out of those that other members must get. */
+    public record Progress(long doneBytes, long totalBytes) {}
+
+    /** Returns the progress that the members have last reported. Never blocks. */
+    public synchronized Progress progress(Need need) {
+        long done = 0;
+        long total = 0;
+        for (Wanted wanted : need.files) {
+            long size = wanted.file.sizeBytes();
+            if (wanted.needed > 0) {
+                total += size;
+                done += wanted.requests.stream()
+                        .map(request -> request.isHeld() ? size : Math.max(0, Math.min(size, request.received)))
+                        .sorted(Comparator.reverseOrder())
+                        .skip(wanted.needed - 1)
+                        .findFirst()
+                        .orElse(0L);
+            }
+        }
+        return new Progress(done, total);
+    }
+
     private synchronized Optional<String> describeStall(Wanted wanted) {
         List<NodeId> idle = wanted.requests.stream()
-                .filter(request -> !wanted.holders.contains(request.member.id) && isIdle(request))
+                .filter(request -> !request.isHeld() && isIdle(request))
                 .map(request -> request.member.id)
                 .sorted()
                 .toList();
@@ -666,7 +737,7 @@ public final class WriteQuorum {
     private void enqueue(HoldRequest request) {
         RequestQueue queue = request.wanted.need.isBulk ? request.member.bulk : request.member.single;
         if (queue.waiting.size() >= QUEUE_CLEANUP_LENGTH) {
-            queue.waiting.removeIf(other -> other.wanted.isOver());
+            queue.waiting.removeIf(HoldRequest::isOver);
         }
         request.isPending = true;
         queue.waiting.add(request);
@@ -740,8 +811,7 @@ public final class WriteQuorum {
         boolean keepsUp = false;
         try {
             if (!requests.isEmpty()) {
-                List<FileToHold> files =
-                        requests.stream().map(HoldRequest::file).toList();
+                List<FileToHold> files = filesOf(requests);
                 long bytes = files.stream().mapToLong(FileToHold::sizeBytes).sum();
                 int nameBytes = files.stream().mapToInt(WriteQuorum::nameBytes).sum();
                 long sentNanos = scheduler.nanoTime();
@@ -792,6 +862,10 @@ public final class WriteQuorum {
         }
     }
 
+    private synchronized List<FileToHold> filesOf(List<HoldRequest> requests) {
+        return requests.stream().map(HoldRequest::file).toList();
+    }
+
     /**
      * A member that seems unable to fetch from this node gets no inline files. They would count as its progress, and so
      * keep the puts of larger files waiting forever.
@@ -829,8 +903,8 @@ public final class WriteQuorum {
         while (waiting.hasNext() && !member.isFull(taken.size(), bytes, nameBytes)) {
             HoldRequest request = waiting.next();
             Wanted wanted = request.wanted;
-            long size = wanted.file.sizeBytes();
-            if (wanted.isOver()) {
+            long size = request.messageBytes();
+            if (request.isOver()) {
                 waiting.remove();
                 continue;
             }
@@ -850,6 +924,13 @@ public final class WriteQuorum {
         Wanted wanted = request.wanted;
         boolean isDone = false;
         synchronized (this) {
+            if (request.isReminder) {
+                request.isPending = false;
+                if (response.state() == HoldAnswer.State.HELD && response.round() >= wanted.need.round) {
+                    wanted.holders.add(request.member.id); // it has hashed the file, and need not do so again
+                }
+                return;
+            }
             boolean wasQueued = request.isQueued;
             request.isQueued = response.state() == HoldAnswer.State.BUSY;
             switch (response.state()) {
@@ -932,6 +1013,10 @@ public final class WriteQuorum {
 
     private void onFailure(HoldRequest request, String why, boolean isBrief) {
         synchronized (this) {
+            if (request.isReminder) {
+                request.isPending = false;
+                return;
+            }
             request.pause = isBrief ? request.pause : BACKOFF.max();
             retryLater(request, BACKOFF, why);
             tryAnotherVoter(request);
@@ -1019,7 +1104,7 @@ public final class WriteQuorum {
         boolean isBlocked = blocked.containsKey(request.member.id)
                 && !isWithin(BLOCKED_TIMEOUT, request.wanted.need.begunNanos)
                 && !isWithin(BLOCKED_TIMEOUT, request.member.receivedNanos);
-        return request.wanted.holders.contains(request.member.id) || (isAlive && !isBlocked && !request.isRejected);
+        return request.isHeld() || (isAlive && !isBlocked && !request.isRejected);
     }
 
     private boolean isRecent(long nanos) {

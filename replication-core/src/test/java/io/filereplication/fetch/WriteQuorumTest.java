@@ -56,6 +56,7 @@ class WriteQuorumTest {
 
     private boolean isVoterLeaving;
     private final List<NodeId> requestedMembers = new ArrayList<>();
+    private final Map<NodeId, List<FileToHold>> requestedFiles = new HashMap<>();
     private final Map<NodeId, Boolean> mayTrust = new HashMap<>();
     private final WriteQuorum quorum = new WriteQuorum(
             SELF,
@@ -105,6 +106,7 @@ class WriteQuorumTest {
 
     private List<HoldAnswer> respond(NodeId member, List<FileToHold> files) throws FetchException {
         requestedMembers.add(member);
+        requestedFiles.computeIfAbsent(member, id -> new ArrayList<>()).addAll(files);
         mayTrust.put(member, files.get(0).mayTrust());
         Supplier<HoldAnswer> answer = responses.get(member);
         if (answer == null) {
@@ -139,6 +141,86 @@ class WriteQuorumTest {
 
     private void holdsForRound(NodeId member, long round) {
         responses.put(member, () -> HoldAnswer.held(round, 10));
+    }
+
+    /** Advances the time, and calls {@link WriteQuorum#check} once a second. */
+    private void waitSeconds(int seconds) {
+        for (int i = 0; i < seconds; i++) {
+            time.advance(Duration.ofSeconds(1));
+            var unused = quorum.check(Map.of());
+            time.runAll();
+        }
+    }
+
+    @Test
+    void aVoterThatWaitsForASlowerOneIsRemindedWithoutAHashUntilThePutEnds() {
+        long[] received = {0};
+        holdsForRound(B, manifest.round());
+        responses.put(C, () -> HoldAnswer.fetching(++received[0]));
+        Need need = need(100 * MIB, 3, false);
+        var unused = quorum.hold(List.of(need));
+
+        waitSeconds(70);
+        assertThat(requestedMembers).filteredOn(B::equals).hasSize(4);
+        assertThat(mayTrust).containsEntry(B, true).containsEntry(C, false);
+
+        holdsForRound(C, manifest.round());
+        waitSeconds(1);
+        assertThat(need.held()).isCompleted();
+        requestedMembers.clear();
+        waitSeconds(70);
+        assertThat(requestedMembers).isEmpty();
+    }
+
+    @Test
+    void aVoterThatTheQuorumOfAFileDidNotNeedIsRemindedAndMustStillHashIt() {
+        responses.put(B, () -> HoldAnswer.fetching(1));
+        responses.put(C, () -> HoldAnswer.fetching(1));
+        Need need = need(10, 0, false);
+        need.add(file(11), true);
+        waiting.add(file(11));
+        var unused = quorum.hold(List.of(need));
+        waitSeconds(1);
+        holdsForRound(B, manifest.round());
+        waitSeconds(1);
+
+        requestedFiles.clear();
+        waitSeconds(20);
+        assertThat(requestedFiles.get(C)).containsOnlyOnce(file(10));
+
+        holdsForRound(C, manifest.round());
+        waitSeconds(20);
+        assertThat(requestedFiles.get(C)).filteredOn(file(10)::equals).hasSize(2);
+
+        requestedFiles.clear();
+        waitSeconds(19);
+        assertThat(requestedFiles.get(C)).contains(file(10).withTrust(true)).doesNotContain(file(10));
+    }
+
+    @Test
+    void theRepliesToRemindersDoNotKeepAPutWaitingForAVoterWithoutProgress() {
+        voters.remove(C);
+        holdsForRound(B, manifest.round());
+        Need need = need(10, 0, false);
+        need.add(file(11), true);
+        waiting.add(file(11));
+        var unused = quorum.hold(List.of(need));
+
+        waitSeconds(62);
+
+        assertThat(need.held()).isCompletedExceptionally();
+    }
+
+    @Test
+    void theProgressOfAChangeCountsTheBytesThatAQuorumHas() {
+        holdsForRound(B, manifest.round());
+        responses.put(C, () -> HoldAnswer.fetching(3 * MIB));
+        Need need = need(8 * MIB, 3, false);
+        need.add(file(2 * MIB), true);
+        var unused = quorum.hold(List.of(need));
+        time.runAll();
+
+        assertThat(quorum.progress(need)).isEqualTo(new WriteQuorum.Progress(5 * MIB, 10 * MIB));
     }
 
     @Test
