@@ -26,6 +26,7 @@ public final class Benchmarks {
             "s3",
             "s3-links",
             "release",
+            "release-rates",
             "snapshots",
             "large-manifest");
 
@@ -82,6 +83,7 @@ public final class Benchmarks {
             case "groups" -> new GroupsBenchmark(workspace, report, quick).run();
             case "s3" -> new S3Benchmark(workspace, report, S3BenchmarkSettings.fromProperties(quick)).run();
             case "s3-links" -> new S3LinksBenchmark(workspace, report, quick).run();
+            case "release-rates" -> new RatesBenchmark(workspace, report, quick).run();
             case "release" -> new ReleaseBenchmark(workspace, report, quick).run();
             case "snapshots" -> new SnapshotsBenchmark(workspace, report, quick).run();
             case "large-manifest" -> new LargeManifestBenchmark(workspace, report, quick).run();

@@ -298,7 +298,10 @@ final class S3Benchmark {
             if (has(Row.RANGES)) {
                 attempt(
                         "ranges",
-                        () -> addWarm(Figure.RANGES_1M, 12, goesOn -> workload.getRanges(content, target, goesOn)));
+                        () -> addWarm(
+                                Figure.RANGES_1M,
+                                12,
+                                goesOn -> workload.getRanges(content, target, S3Workload.RANGE_BYTES, goesOn)));
             }
             if (has(Row.PARTS)) {
                 S3Content other = S3Content.fresh(settings.largeBytes());

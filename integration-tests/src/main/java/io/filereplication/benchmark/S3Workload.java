@@ -86,13 +86,19 @@ final class S3Workload {
     }
 
     /** Reads random ranges, and returns their bytes. */
-    long getRanges(S3Content content, String target, LongPredicate goesOn) throws IOException, InterruptedException {
+    long getRanges(S3Content content, String target, int bytes, LongPredicate goesOn)
+            throws IOException, InterruptedException {
         long requests = repeat(CONNECTIONS, servers.size(), goesOn, (connection, number) -> {
-            long page =
-                    ThreadLocalRandom.current().nextLong((content.bytes() - RANGE_BYTES) / S3Content.PAGE_BYTES + 1);
-            content.slice(page * S3Content.PAGE_BYTES, RANGE_BYTES).getRange(connection, target);
+            long page = ThreadLocalRandom.current().nextLong((content.bytes() - bytes) / S3Content.PAGE_BYTES + 1);
+            content.slice(page * S3Content.PAGE_BYTES, bytes).getRange(connection, target);
         });
-        return requests * RANGE_BYTES;
+        return requests * bytes;
+    }
+
+    /** Reads one object again and again, and returns the number of requests. */
+    long getAgain(int connections, S3Content content, String target, LongPredicate goesOn)
+            throws IOException, InterruptedException {
+        return repeat(connections, servers.size(), goesOn, (connection, number) -> content.get(connection, target));
     }
 
     /** Lists all small objects again and again on one connection, and returns the number of keys. */
