@@ -8,6 +8,10 @@ import java.nio.ByteBuffer;
  * removed. Reads are positional and thread-safe. An interrupt fails only the reads of the interrupted thread, with
  * {@link StorageException.Kind#INTERRUPTED}. {@link #close} releases the descriptor and the disk space. If a program
  * drops the file without closing it, only a later garbage collection releases them.
+ *
+ * <p>A node verifies the bytes that each read returns. If the disk has damaged them, the read fails with
+ * {@link StorageException.Kind#FAILED}, and the node fetches the file again. This open file stays damaged, so repeat
+ * the read with {@link FileReplication#openCurrent}, which waits for the repair.
  */
 public interface OpenFile extends AutoCloseable {
     FilePath path();
@@ -32,6 +36,8 @@ public interface OpenFile extends AutoCloseable {
     /**
      * Reads up to {@code target.remaining()} bytes at {@code position}. Returns -1 at the end. An end before
      * {@link #sizeBytes()} means that another program has truncated the file.
+     *
+     * @throws StorageException if the disk fails or the bytes are damaged; {@code target} then has no valid new bytes
      */
     int read(ByteBuffer target, long position) throws StorageException;
 

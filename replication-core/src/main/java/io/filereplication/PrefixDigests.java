@@ -10,17 +10,24 @@ import org.jspecify.annotations.Nullable;
  * <p>With these digests, a receiver checks every chunk in a single hash pass, and a sender authenticates a chunk
  * without hashing it.
  *
- * <p>A file of {@code n} bytes has {@code ceil(n / CHUNK_BYTES)} chunks; an empty file has none. Immutable. Uses 32
- * bytes of heap per MiB of file.
+ * <p>A file of {@code n} bytes has {@code ceil(n / CHUNK_BYTES)} chunks; an empty file has none. Immutable. Uses up to
+ * 96 bytes of heap per MiB of file.
  */
 public final class PrefixDigests {
     /** Chunk size in bytes, fixed by protocol version 1. Only the last chunk of a file is shorter. */
     public static final int CHUNK_BYTES = 1 << 20;
 
+    /** Size of the blocks that a read verifies. Only the last block of a file is shorter. */
+    @Internal
+    public static final int BLOCK_BYTES = 64 << 10;
+
     private final byte[] digests;
     private final long sizeBytes;
+    /** The CRC32C of each block, or null if they are not known. They follow from the content, so equals omits them. */
+    private final @Nullable ByteBuffer checksums;
 
-    private PrefixDigests(byte[] digests, long sizeBytes) {
+    private PrefixDigests(byte[] digests, long sizeBytes, @Nullable ByteBuffer checksums) {
+        this.checksums = checksums;
         this.digests = digests;
         this.sizeBytes = sizeBytes;
     }
@@ -34,7 +41,19 @@ public final class PrefixDigests {
             throw new IllegalArgumentException(
                     digests.length + " bytes of prefix digests do not fit a file of " + sizeBytes + " bytes");
         }
-        return new PrefixDigests(digests.clone(), sizeBytes);
+        return new PrefixDigests(digests.clone(), sizeBytes, null);
+    }
+
+    /** Returns these digests with the CRC32C of each block, in four bytes. The caller must not change the bytes. */
+    @Internal
+    public PrefixDigests withChecksums(ByteBuffer ofBlocks) {
+        return new PrefixDigests(digests, sizeBytes, ofBlocks.slice());
+    }
+
+    /** Returns the bytes of {@link #withChecksums}, or null if they are not known. */
+    @Internal
+    public @Nullable ByteBuffer checksums() {
+        return checksums == null ? null : checksums.asReadOnlyBuffer();
     }
 
     /** Number of chunks of a file with {@code sizeBytes} bytes. */

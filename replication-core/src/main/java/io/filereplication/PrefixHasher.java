@@ -4,11 +4,12 @@ import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 import java.security.DigestException;
 import java.security.MessageDigest;
+import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A running SHA-256 of a file that also records the digest at each chunk boundary. One pass yields the digest of the
- * whole file and its {@link PrefixDigests}.
+ * A running SHA-256 of a file that also records the digest at each chunk boundary, and the CRC32C of each block. One
+ * pass yields the digest of the whole file and its {@link PrefixDigests}.
  *
  * <p>Not thread-safe. Each pull, put or verification has its own hasher.
  */
@@ -23,6 +24,8 @@ public final class PrefixHasher {
 
     private final MessageDigest running = Sha256.newDigest();
     private final ByteArrayOutputStream boundaries = new ByteArrayOutputStream();
+    private final CRC32C block = new CRC32C();
+    private final ByteArrayOutputStream checksums = new ByteArrayOutputStream();
     private long position;
     /** Cached digest up to {@link #position}, because callers read it several times in a row. Null if not computed. */
     private @Nullable Sha256 soFar = Sha256.OF_EMPTY;
@@ -31,12 +34,16 @@ public final class PrefixHasher {
     public void update(ByteBuffer bytes) {
         int limit = bytes.limit();
         while (bytes.position() < limit) {
-            int toBoundary = PrefixDigests.CHUNK_BYTES - (int) (position % PrefixDigests.CHUNK_BYTES);
+            int toBoundary = PrefixDigests.BLOCK_BYTES - (int) (position % PrefixDigests.BLOCK_BYTES);
             int take = Math.min(toBoundary, limit - bytes.position());
             hash(bytes, take);
             soFar = null;
             position += take;
             if (take == toBoundary) {
+                checksums.writeBytes(checksumOfBlock());
+                block.reset();
+            }
+            if (position % PrefixDigests.CHUNK_BYTES == 0) {
                 boundaries.writeBytes(digestSoFar().toBytes());
             }
         }
@@ -44,7 +51,7 @@ public final class PrefixHasher {
 
     private void hash(ByteBuffer bytes, int count) {
         if (bytes.hasArray()) {
-            running.update(bytes.array(), bytes.arrayOffset() + bytes.position(), count);
+            hash(bytes.array(), bytes.arrayOffset() + bytes.position(), count);
             bytes.position(bytes.position() + count);
             return;
         }
@@ -52,9 +59,18 @@ public final class PrefixHasher {
         for (int left = count; left > 0; ) {
             int part = Math.min(left, piece.length);
             bytes.get(piece, 0, part);
-            running.update(piece, 0, part);
+            hash(piece, 0, part);
             left -= part;
         }
+    }
+
+    private void hash(byte[] bytes, int offset, int count) {
+        running.update(bytes, offset, count);
+        block.update(bytes, offset, count);
+    }
+
+    private byte[] checksumOfBlock() {
+        return ByteBuffer.allocate(Integer.BYTES).putInt((int) block.getValue()).array();
     }
 
     /** Number of bytes hashed so far. */
@@ -81,8 +97,15 @@ public final class PrefixHasher {
         }
     }
 
-    /** The prefix digests of a file that ends here. */
+    /** The prefix digests of a file that ends here, with the checksums of its blocks. */
     public PrefixDigests digests() {
+        byte[] last = position % PrefixDigests.BLOCK_BYTES == 0 ? new byte[0] : checksumOfBlock();
+        ByteBuffer all = ByteBuffer.allocate(checksums.size() + last.length);
+        return prefixes()
+                .withChecksums(all.put(checksums.toByteArray()).put(last).flip());
+    }
+
+    private PrefixDigests prefixes() {
         byte[] known = boundaries.toByteArray();
         if (position % PrefixDigests.CHUNK_BYTES == 0) {
             return PrefixDigests.of(known, position);

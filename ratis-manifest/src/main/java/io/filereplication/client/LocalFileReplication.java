@@ -159,7 +159,7 @@ public final class LocalFileReplication extends Writes {
     public OpenFile open(FileEntry entry) throws IOException, StorageException {
         Opening opening = store.open(entry.path(), entry.sha256(), entry.sizeBytes());
         if (opening instanceof Opening.Opened opened) {
-            return OpenFile.of(entry, opened.file());
+            return store.verifying(entry, opened.file());
         }
         boolean unverified =
                 opening instanceof Opening.NotReady && node.puller().verifySoon(entry);

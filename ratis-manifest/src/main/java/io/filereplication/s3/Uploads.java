@@ -161,7 +161,7 @@ record Uploads(
         });
     }
 
-    /** A smaller range cannot be verified, because each digest of a file covers all bytes from its start. */
+    /** Finds the damage in a source without block checksums, whose reads are not verified. */
     private void requireIntact(FileEntry source, Body copy) throws S3Exception, InterruptedException {
         if (!Sha256.of(copy.checksum(Checksum.SHA256)).equals(source.sha256())) {
             var unused = files.verify(source, 0); // starts the repair

@@ -6,6 +6,7 @@ import io.filereplication.FileNotLocalException;
 import io.filereplication.FilePath;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
+import io.filereplication.disk.VerifiedFile;
 import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutStore;
@@ -49,9 +50,7 @@ record FileCopier(LocalNode node) implements PutStore.Sources {
     public StorageException damaged(FileEntry part) throws StorageException {
         node.files().doubt(part.path(), part.sha256());
         node.puller().enqueue(part);
-        return new StorageException(
-                "This node's copy of " + part.version() + " is damaged and is fetched again: retry later",
-                new FileNotLocalException(part.version(), "it is damaged"));
+        return VerifiedFile.damaged(part);
     }
 
     @Override

@@ -47,7 +47,7 @@ enum Excuse {
     PULLER_HAS_PROBLEM(Check.CHANGE_APPEARS_AT_ONCE),
     /** A node that catches up has no earlier state to preserve. */
     NO_OLD_FILES_TO_SHOW(Check.CHANGE_APPEARS_AT_ONCE),
-    /** A read does not hash the file. */
+    /** The reader has used a link, or the file has no checksums. */
     READ_OF_ROTTEN_FILE(Check.READER_GETS_REGISTERED_BYTES),
 
     // Copies, and the rule that the hash of an earlier put never counts.

@@ -3,6 +3,7 @@ package io.filereplication.simulation;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
@@ -32,6 +33,11 @@ class ForwardingFiles implements LocalFiles {
 
     ForwardingFiles(LocalFiles files) {
         this.files = files;
+    }
+
+    @Override
+    public OpenFile verifying(FileEntry entry, OpenFile file) throws StorageException {
+        return files.verifying(entry, file);
     }
 
     @Override

@@ -611,7 +611,10 @@ final class Promises {
                         log.head().entries().values().stream().map(Promises::nameOf))
                 .flatMap(Function.identity())
                 .toList();
-        for (String digests : disk.ownNames("digests")) {
+        List<String> stored = Stream.of("digests", "checksums")
+                .flatMap(directory -> disk.ownNames(directory).stream())
+                .toList();
+        for (String digests : stored) {
             if (names.stream().noneMatch(name -> name.contains(digests))) {
                 violated(life, "the digests of a content stay after its last file is gone: " + digests);
             }

@@ -282,7 +282,7 @@ final class Reads {
             requireContent(entry.path(), contentOf(entry), files.open(entry));
         } else {
             Path link = files.link(entry, Path.of("link-" + stepBefore));
-            requireContent(entry.path(), contentOf(entry), node.viewAt(link).get(""));
+            requireContent(entry.path(), contentOf(entry), node.viewAt(link).get(""), false);
         }
     }
 
@@ -292,13 +292,14 @@ final class Reads {
             while (bytes.hasRemaining() && file.read(bytes, bytes.position()) >= 0) {
                 world.kernel().note("read", bytes.position());
             }
-            requireContent(path, content, bytes.array());
+            // A power loss can take the checksums of a large file.
+            requireContent(path, content, bytes.array(), file.digests().checksums() != null);
         }
     }
 
-    private void requireContent(FilePath path, byte[] content, byte[] read) {
+    private void requireContent(FilePath path, byte[] content, byte[] read, boolean isVerified) {
         if (world.counts().fails(Check.READER_GETS_REGISTERED_BYTES, !Arrays.equals(read, content))
-                && !world.counts().excuses(Excuse.READ_OF_ROTTEN_FILE, node.hasRotted(read))) {
+                && !world.counts().excuses(Excuse.READ_OF_ROTTEN_FILE, !isVerified && node.hasRotted(read))) {
             world.checks().violated(node, "a reader of " + path + " got other bytes");
         }
     }

@@ -34,6 +34,7 @@ public final class StoreSyncs {
                 mkdir .filereplication/partial
                 mkdir .filereplication/kept
                 mkdir .filereplication/digests
+                mkdir .filereplication/checksums
                 fsync .
                 create .filereplication/journal-1
                 write .filereplication/journal-1

@@ -12,40 +12,78 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Stores the prefix digests of files, one digest file per content, named by its SHA-256. Files of at most one chunk
- * need no digest file.
+ * Stores the prefix digests of files in {@code digests/}, and the checksums of their blocks in {@code checksums/}. Each
+ * directory has one file per content, named by its SHA-256. Files of at most one chunk need neither.
  *
  * <pre>
- *   0        magic "FRPREFIX"          8 bytes
- *   8        format version            int, 1
- *  12        size of the file          long
- *  20        digests                   32 bytes for each chunk
- *  20 + 32n  CRC32C of all before      int
+ *   magic                     8 bytes, "FRPREFIX" in digests/ and "FRBLOCKS" in checksums/
+ *   format version            int, 1
+ *   size of the file          long
+ *   in digests/               32 bytes for each chunk but the last
+ *   in checksums/             the CRC32C of each block, an int
+ *   SHA-256 of the file       32 bytes
+ *   CRC32C of all before      int
  * </pre>
  *
- * <p>Digest files are not fsynced. A damaged or outdated one is detected by its checksum or by the last digest, and is
- * rebuilt.
+ * <p>These files are not fsynced. A damaged or outdated one is detected by its last two fields, and counts as missing
+ * until the content is hashed again.
  */
 public final class DigestStore {
-    private static final long MAGIC = 0x4652505245464958L;
     private static final int VERSION = 1;
     private static final int HEADER_BYTES = 20;
 
     /** Maximum size of the cache in bytes. The latest entry always stays. */
-    private static final long MAX_READ_LAST_BYTES = 4 << 20;
+    private static final long MAX_READ_LAST_BYTES = 12 << 20;
+    /** The heap of an entry of the cache, without its digests and checksums. */
+    private static final int ENTRY_BYTES = 256;
+    /** A file up to this size is not cached, because hashing it costs little more than opening it. */
+    private static final int MAX_UNCACHED_BYTES = 16 << 10;
+
+    private enum Kind {
+        PREFIXES(Names.DIGESTS, 0x4652505245464958L),
+        CHECKSUMS(Names.CHECKSUMS, 0x4652424c4f434b53L);
+
+        final String directory;
+        final long magic;
+
+        Kind(String directory, long magic) {
+            this.directory = directory;
+            this.magic = magic;
+        }
+
+        String nameOf(Sha256 sha256) {
+            return directory + "/" + sha256.hex();
+        }
+
+        /** The length of the body, which lies between the header and the CRC32C, and so ends with the SHA-256. */
+        int bodyBytes(long sizeBytes) {
+            long blocks = (sizeBytes + PrefixDigests.BLOCK_BYTES - 1) / PrefixDigests.BLOCK_BYTES;
+            return Math.toIntExact(
+                    this == PREFIXES
+                            ? PrefixDigests.chunks(sizeBytes) * Sha256.BYTES
+                            : blocks * Integer.BYTES + Sha256.BYTES);
+        }
+    }
 
     private final Disk disk;
+    private final boolean storesChecksums;
     /** Cache of recently read digests, because a large file is requested in many ranges. Guarded by itself. */
     private final Map<Sha256, PrefixDigests> readLast = new LinkedHashMap<>(16, 0.75f, true);
 
     private long readLastBytes;
 
+    /** Creates a store without checksums, for files that only peers read. */
     public DigestStore(Disk disk) {
-        this.disk = disk;
+        this(disk, false);
     }
 
-    private static String nameOf(Sha256 sha256) {
-        return Names.DIGESTS + "/" + sha256.hex();
+    private DigestStore(Disk disk, boolean storesChecksums) {
+        this.disk = disk;
+        this.storesChecksums = storesChecksums;
+    }
+
+    public static DigestStore withChecksums(Disk disk) {
+        return new DigestStore(disk, true);
     }
 
     /** Returns the prefix digests of the file with this digest and size, or null if they must be rebuilt. */
@@ -61,36 +99,50 @@ public final class DigestStore {
         if (known != null) {
             return known.sizeBytes() == sizeBytes ? known : null;
         }
-        PrefixDigests read = read(sha256, sizeBytes);
-        if (read != null) {
-            remember(sha256, read);
+        byte[] body = read(Kind.PREFIXES, sha256, sizeBytes);
+        if (body == null) {
+            return null;
         }
+        PrefixDigests read = PrefixDigests.of(body, sizeBytes);
+        remember(read);
         return read;
     }
 
-    private @Nullable PrefixDigests read(Sha256 sha256, long sizeBytes) throws StorageException {
-        long length = HEADER_BYTES + PrefixDigests.chunks(sizeBytes) * Sha256.BYTES + Integer.BYTES;
-        try (Disk.Reader in = disk.read(nameOf(sha256))) {
-            if (in == null || in.stamp().sizeBytes() != length) {
-                return null;
-            }
-            ByteBuffer file = ByteBuffer.allocate(Math.toIntExact(length));
-            return RecordCodec.fill(in, file, 0) ? parse(file.array(), sha256, sizeBytes) : null;
+    /** Returns {@code digests} with their checksums, or unchanged if those are missing or damaged. */
+    public PrefixDigests addChecksums(PrefixDigests digests) throws StorageException {
+        if (digests.checksums() != null || digests.sizeBytes() <= MAX_UNCACHED_BYTES) {
+            return digests;
         }
+        if (digests.sizeBytes() <= PrefixDigests.CHUNK_BYTES) {
+            PrefixDigests known = readLast(digests.whole());
+            return known != null && known.equals(digests) ? known : digests;
+        }
+        byte[] body = read(Kind.CHECKSUMS, digests.whole(), digests.sizeBytes());
+        if (body == null) {
+            return digests;
+        }
+        PrefixDigests complete = digests.withChecksums(ByteBuffer.wrap(body, 0, body.length - Sha256.BYTES));
+        remember(complete);
+        return complete;
     }
 
-    private static @Nullable PrefixDigests parse(byte[] bytes, Sha256 sha256, long sizeBytes) {
-        ByteBuffer file = ByteBuffer.wrap(bytes);
-        int end = bytes.length - Integer.BYTES;
-        boolean intact = file.getLong() == MAGIC
-                && file.getInt() == VERSION
-                && file.getLong() == sizeBytes
-                && file.getInt(end) == RecordCodec.crc(file.slice(0, end));
-        if (!intact) {
-            return null;
+    /** Returns the body of a stored file, or null if the file is missing or damaged. */
+    private byte @Nullable [] read(Kind kind, Sha256 sha256, long sizeBytes) throws StorageException {
+        int end = HEADER_BYTES + kind.bodyBytes(sizeBytes);
+        try (Disk.Reader in = disk.read(kind.nameOf(sha256))) {
+            if (in == null || in.stamp().sizeBytes() != end + Integer.BYTES) {
+                return null;
+            }
+            byte[] bytes = new byte[end + Integer.BYTES];
+            ByteBuffer file = ByteBuffer.wrap(bytes);
+            boolean intact = RecordCodec.fill(in, file.duplicate(), 0)
+                    && file.getLong() == kind.magic
+                    && file.getInt() == VERSION
+                    && file.getLong() == sizeBytes
+                    && Sha256.read(file.position(end - Sha256.BYTES)).equals(sha256)
+                    && file.getInt(end) == RecordCodec.crc(file.slice(0, end));
+            return intact ? Arrays.copyOfRange(bytes, HEADER_BYTES, end) : null;
         }
-        PrefixDigests digests = PrefixDigests.of(Arrays.copyOfRange(bytes, HEADER_BYTES, end), sizeBytes);
-        return digests.whole().equals(sha256) ? digests : null;
     }
 
     private @Nullable PrefixDigests readLast(Sha256 sha256) {
@@ -99,7 +151,12 @@ public final class DigestStore {
         }
     }
 
-    private void remember(Sha256 sha256, PrefixDigests digests) {
+    /** Caches the digests. For a file of one chunk, this saves the next reader a hash. */
+    void remember(PrefixDigests digests) {
+        if (digests.sizeBytes() <= MAX_UNCACHED_BYTES) {
+            return;
+        }
+        Sha256 sha256 = digests.whole();
         synchronized (readLast) {
             forget(sha256);
             readLast.put(sha256, digests);
@@ -120,48 +177,75 @@ public final class DigestStore {
     }
 
     private static long bytesOf(PrefixDigests digests) {
-        return PrefixDigests.chunks(digests.sizeBytes()) * Sha256.BYTES;
+        long checksumBytes = digests.checksums() == null ? 0 : Kind.CHECKSUMS.bodyBytes(digests.sizeBytes());
+        return ENTRY_BYTES + checksumBytes + Kind.PREFIXES.bodyBytes(digests.sizeBytes());
     }
 
-    /** Stores {@code digests} on the disk. */
+    /** Stores {@code digests} on the disk, and then their checksums. */
     public void save(PrefixDigests digests) throws StorageException {
-        if (digests.sizeBytes() <= PrefixDigests.CHUNK_BYTES || isStored(digests)) {
+        if (digests.sizeBytes() <= MAX_UNCACHED_BYTES) {
             return;
         }
-        byte[] bytes = digests.toBytes();
-        ByteBuffer file = ByteBuffer.allocate(HEADER_BYTES + bytes.length + Integer.BYTES);
-        file.putLong(MAGIC).putInt(VERSION).putLong(digests.sizeBytes()).put(bytes);
-        file.putInt(RecordCodec.crc(file.slice(0, file.position()))).flip();
         forget(digests.whole());
-        String name = nameOf(digests.whole());
-        try (Disk.Writer out = disk.write(name)) {
+        if (digests.sizeBytes() <= PrefixDigests.CHUNK_BYTES) {
+            return;
+        }
+        write(Kind.PREFIXES, digests, digests.toBytes());
+        ByteBuffer checksums = digests.checksums();
+        if (storesChecksums && checksums != null) {
+            ByteBuffer body = ByteBuffer.allocate(Kind.CHECKSUMS.bodyBytes(digests.sizeBytes()));
+            digests.whole().write(body.put(checksums));
+            write(Kind.CHECKSUMS, digests, body.array());
+        }
+    }
+
+    private void write(Kind kind, PrefixDigests digests, byte[] body) throws StorageException {
+        if (isStored(kind, digests, body)) {
+            return;
+        }
+        ByteBuffer file = ByteBuffer.allocate(HEADER_BYTES + body.length + Integer.BYTES);
+        file.putLong(kind.magic).putInt(VERSION).putLong(digests.sizeBytes()).put(body);
+        file.putInt(RecordCodec.crc(file.slice(0, file.position()))).flip();
+        try (Disk.Writer out = disk.write(kind.nameOf(digests.whole()))) {
             // Equal files share this one. Writing the same bytes in place cannot damage it, even if the write fails.
             out.write(file, 0);
             out.truncate(file.capacity());
         }
     }
 
-    private boolean isStored(PrefixDigests digests) {
+    private boolean isStored(Kind kind, PrefixDigests digests, byte[] body) {
         try {
-            return digests.equals(read(digests.whole(), digests.sizeBytes()));
+            return Arrays.equals(body, read(kind, digests.whole(), digests.sizeBytes()));
         } catch (StorageException e) {
             return false;
         }
     }
 
-    /** Deletes the digests of this content. If another file has the same content, its digests are rebuilt. */
+    /** Deletes the digests and checksums of this content. If another file has the same content, they are rebuilt. */
     public void drop(Sha256 sha256, long sizeBytes) throws StorageException {
+        // The order is the opposite of save's. A race of the two must not leave only the digests, because only missing
+        // digests make the next open rebuild both.
+        if (storesChecksums && sizeBytes > PrefixDigests.CHUNK_BYTES) {
+            disk.delete(Kind.CHECKSUMS.nameOf(sha256));
+        }
+        dropPrefixes(sha256, sizeBytes);
+    }
+
+    /** Like {@link #drop}, but keeps the checksums for a reader that is just opening the file. */
+    public void dropPrefixes(Sha256 sha256, long sizeBytes) throws StorageException {
         if (sizeBytes > PrefixDigests.CHUNK_BYTES) {
             forget(sha256);
-            disk.delete(nameOf(sha256));
+            disk.delete(Kind.PREFIXES.nameOf(sha256));
         }
     }
 
-    /** Deletes the digests of each content that {@code isWanted} rejects. */
+    /** Deletes the digests and checksums of each content that {@code isWanted} rejects. */
     public void retainOnly(Predicate<Sha256> isWanted) throws StorageException {
-        for (String name : disk.list(Names.DIGESTS)) {
-            if (Names.isOwn(Names.DIGESTS, name) && !isWanted.test(Sha256.parse(name))) {
-                drop(Sha256.parse(name), Long.MAX_VALUE);
+        for (Kind kind : Kind.values()) {
+            for (String name : disk.list(kind.directory)) {
+                if (Names.isOwn(kind.directory, name) && !isWanted.test(Sha256.parse(name))) {
+                    drop(Sha256.parse(name), Long.MAX_VALUE);
+                }
             }
         }
     }

@@ -17,11 +17,13 @@ public final class Names {
     public static final String KEPT = OWN + "/kept";
     public static final String TRASH = OWN + "/trash";
     public static final String DIGESTS = OWN + "/digests";
+    public static final String CHECKSUMS = OWN + "/checksums";
     static final String RESERVE = OWN + "/reserve";
     public static final String SNAPSHOT_FILES = OWN + "/files";
     public static final String SNAPSHOT_LISTS = OWN + "/lists";
     /** The directories that a store expects even while they are empty. */
-    static final Set<String> PERMANENT = Set.of(PARTIAL, KEPT, TRASH, DIGESTS, SNAPSHOT_FILES, SNAPSHOT_LISTS);
+    static final Set<String> PERMANENT =
+            Set.of(PARTIAL, KEPT, TRASH, DIGESTS, CHECKSUMS, SNAPSHOT_FILES, SNAPSHOT_LISTS);
     /** Prefix of the registered files that stand for the buckets and folders of S3. */
     public static final String S3_MARKERS = ".s3-markers/";
     /** Prefix of the parts of S3's multipart uploads. */
@@ -80,7 +82,7 @@ public final class Names {
         Pattern own = switch (directory) {
             case PARTIAL -> IN_PARTIAL;
             case KEPT -> IN_KEPT;
-            case DIGESTS -> IN_DIGESTS;
+            case DIGESTS, CHECKSUMS -> IN_DIGESTS;
             default -> throw new IllegalArgumentException("Not a directory of the store: " + directory);
         };
         return own.matcher(name).matches();

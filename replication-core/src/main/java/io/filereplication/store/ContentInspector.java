@@ -2,6 +2,7 @@ package io.filereplication.store;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
@@ -13,6 +14,7 @@ import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.FileHasher.Hashed;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
+import io.filereplication.disk.VerifiedFile;
 import io.filereplication.store.Kept.Trust;
 import io.filereplication.store.PullStore.Presence;
 import io.filereplication.store.PullStore.Switched;
@@ -227,7 +229,7 @@ final class ContentInspector {
         boolean isKnownFile = known != null && known.stamp().equals(found.stamp());
         Sha256 content = found.digests().whole();
         if (content.equals(entry.sha256())) {
-            digests.save(found.digests());
+            trySave(found.digests(), path);
             boolean isHere = known != null && isKnownFile && known.has(entry);
             return isHere ? Presence.HERE : adopt(entry, found.stamp(), isKnownFile);
         }
@@ -316,6 +318,34 @@ final class ContentInspector {
         doubtPublished(path, sha256);
     }
 
+    /** See {@link LocalFiles#verifying}. */
+    OpenFile verifying(FileEntry entry, OpenFile file) throws StorageException {
+        PrefixDigests known = file.digests();
+        try {
+            known = digests.addChecksums(known);
+        } catch (StorageException e) {
+            if (e.kind() == StorageException.Kind.INTERRUPTED) {
+                file.close();
+                throw e;
+            }
+            parts.log().failure(LOG, "cannot read the checksums of {}, so it is read without them", entry.path(), e);
+        }
+        return known.checksums() != null || known.sizeBytes() <= PrefixDigests.CHUNK_BYTES
+                ? new VerifiedFile(entry, file, known, digests, () -> damageWasRead(entry))
+                : OpenFile.of(entry, file);
+    }
+
+    /** Stops serving a file in which a read has found damage, and requests its repair. */
+    private void damageWasRead(FileEntry entry) {
+        parts.log().failure(LOG, "{} is damaged on this disk, so a read has failed", entry.version());
+        try {
+            doubt(entry.path(), entry.sha256());
+        } catch (StorageException e) {
+            parts.log().failure(LOG, "cannot record that {} may be corrupt", entry.path(), e);
+        }
+        verifySoon(entry);
+    }
+
     private void doubtPublished(FilePath path, Sha256 sha256) throws StorageException {
         parts.runBetweenSwitches(() -> {
             PublishedFile known = journal.get(path);
@@ -375,7 +405,7 @@ final class ContentInspector {
         kept.doubt(file.entry(), file.stamp().inode());
         // Delete the stored digests only if no other path has this content, because reading such a path needs them.
         if (journal.withContent(sha256).allMatch(other -> other.path().equals(file.path()))) {
-            digests.drop(sha256, file.entry().sizeBytes());
+            digests.dropPrefixes(sha256, file.entry().sizeBytes());
         }
         record(file.doubted());
     }
@@ -599,16 +629,21 @@ final class ContentInspector {
                 doubt(sha256, in.stamp());
                 return null;
             }
-            try {
-                digests.save(known);
-            } catch (StorageException e) {
-                parts.log().failure(LOG, "cannot store the digests of {}, so each read hashes the file", path, e);
-            }
+            trySave(known, path);
             return known;
         } catch (InterruptedException e) {
             throw interrupted("Hashing " + path, e);
         } finally {
             rebuilding.unlock();
+        }
+    }
+
+    /** Stores the digests of an intact file. A failure, such as a full disk, must not make that file look damaged. */
+    private void trySave(PrefixDigests found, FilePath path) {
+        try {
+            digests.save(found);
+        } catch (StorageException e) {
+            parts.log().failure(LOG, "cannot store the digests of {}; the next hash of the file tries again", path, e);
         }
     }
 }

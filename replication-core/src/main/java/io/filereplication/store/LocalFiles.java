@@ -30,6 +30,13 @@ import org.jspecify.annotations.Nullable;
  * that applies the log.
  */
 public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseable {
+    /**
+     * Takes over a file that {@link #open} has returned for {@code entry}, and returns it for a reader that does not
+     * hash it. A read of a damaged block fails, and starts the repair. This call hashes nothing, so a file of more than
+     * one chunk stays unverified while its checksums are missing.
+     */
+    OpenFile verifying(FileEntry entry, OpenFile file) throws StorageException;
+
     // Status.
 
     /** Checks on the disk if there is a file at {@code path}, with any content. */

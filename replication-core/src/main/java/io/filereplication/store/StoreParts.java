@@ -42,7 +42,7 @@ record StoreParts(
         Lock switching = host.scheduler().newLock();
         PartialNames partials = new PartialNames();
         KeptFiles kept = new KeptFiles(disk, partials, host);
-        DigestStore digests = new DigestStore(disk);
+        DigestStore digests = DigestStore.withChecksums(disk);
         SpaceReservations reservations = new SpaceReservations(disk);
         Writeback writeback = new Writeback(disk, host.scheduler());
         Concatenations concatenations = new Concatenations(disk, journal, partials, reservations, writeback, host);

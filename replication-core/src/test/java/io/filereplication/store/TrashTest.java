@@ -435,6 +435,7 @@ final class TrashTest {
         runCollection();
         assertThat(listed()).containsExactly("second");
         assertThat(disk.list(Names.DIGESTS)).isEmpty();
+        assertThat(disk.list(Names.CHECKSUMS)).isEmpty();
         fixture.now = fixture.now.plus(Duration.ofMinutes(20));
         runCollection();
         assertThat(disk.list(Names.TRASH)).isEmpty();

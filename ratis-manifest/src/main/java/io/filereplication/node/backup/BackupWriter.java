@@ -10,6 +10,7 @@ import io.filereplication.disk.DirectoryLock;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.Trees;
+import io.filereplication.disk.VerifiedFile;
 import io.filereplication.node.backup.BackupCheck.Found;
 import io.filereplication.node.backup.Backups.State;
 import io.filereplication.node.control.CommandFailure;
@@ -370,6 +371,11 @@ public final class BackupWriter {
             });
             isIntact = Sha256.of(digest.digest()).equals(entry.sha256());
             out.force(true);
+        } catch (StorageException e) {
+            if (!VerifiedFile.isDamage(e)) {
+                throw e;
+            }
+            isIntact = false;
         }
         if (isIntact) {
             Files.setLastModifiedTime(file, FileTime.from(entry.createdAt()));

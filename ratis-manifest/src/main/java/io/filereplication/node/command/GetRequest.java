@@ -7,6 +7,8 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication.View;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
+import io.filereplication.disk.FileHasher;
+import io.filereplication.disk.VerifiedFile;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.MessageChannel;
@@ -37,7 +39,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
         FilePath path = FilePath.ofUtf8(request.getPath().toByteArray());
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
         try (OpenFile file = open(path, () -> group.files().open(path), deadline)) {
-            send(file);
+            send(file, file::read);
         }
         return Conversation.DONE;
     }
@@ -92,9 +94,26 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
             FileEntry entry = page.get(i);
             if (wanted.byteAt(i) != 0) {
                 try (OpenFile file = open(entry.path(), () -> group.open(entry), conversation.deadline(wait))) {
-                    send(file);
+                    send(file, (target, position) -> readOrZero(file, target, position));
                 }
             }
+        }
+    }
+
+    /**
+     * Returns zeros in place of damaged bytes, because the command awaits the announced size. It then rejects this file
+     * by its hash, and still copies the others.
+     */
+    private static int readOrZero(OpenFile file, ByteBuffer target, long position) throws StorageException {
+        try {
+            return file.read(target, position);
+        } catch (StorageException e) {
+            if (!VerifiedFile.isDamage(e)) {
+                throw e;
+            }
+            int count = target.remaining();
+            target.put(new byte[count]);
+            return count;
         }
     }
 
@@ -119,7 +138,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
         }
     }
 
-    private void send(OpenFile file) throws StorageException, IOException {
+    private void send(OpenFile file, FileHasher.Input<RuntimeException> bytes) throws StorageException, IOException {
         conversation.reply(ReplyProto.newBuilder()
                 .setContent(ContentProto.newBuilder()
                         .setSizeBytes(file.sizeBytes())
@@ -128,7 +147,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
         ByteBuffer buffer = ByteBuffer.allocate((int) Math.min(MessageChannel.DATA_BYTES, file.sizeBytes()));
         long position = 0;
         while (position < file.sizeBytes()) {
-            int read = file.read(
+            int read = bytes.read(
                     buffer.clear().limit((int) Math.min(buffer.capacity(), file.sizeBytes() - position)), position);
             if (read <= 0) {
                 throw new EOFException(

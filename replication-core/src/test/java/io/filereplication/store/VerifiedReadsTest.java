@@ -1,0 +1,235 @@
+package io.filereplication.store;
+
+import static io.filereplication.PrefixDigests.BLOCK_BYTES;
+import static io.filereplication.PrefixDigests.CHUNK_BYTES;
+import static io.filereplication.store.StoreFixture.bytes;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.filereplication.FileEntry;
+import io.filereplication.OpenFile;
+import io.filereplication.Sha256;
+import io.filereplication.StorageException;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.MemoryDisk;
+import io.filereplication.disk.Names;
+import io.filereplication.disk.RecordCodec;
+import io.filereplication.store.LocalFiles.Opening;
+import io.filereplication.store.PullStore.Presence;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
+import java.util.Random;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Tests the reads of {@link LocalFiles#verifying}, and the life of the stored checksums. */
+final class VerifiedReadsTest {
+    private static final byte[] LARGE = bytes(CHUNK_BYTES + BLOCK_BYTES + 17, 1);
+
+    private final StoreFixture fixture = new StoreFixture();
+    private MemoryDisk disk = new MemoryDisk();
+    private Store store;
+
+    @BeforeEach
+    void start() throws StorageException {
+        store = fixture.start(disk);
+    }
+
+    @AfterEach
+    void nothingIsLeftOpen() {
+        store.close();
+        disk.assertNothingOpen();
+    }
+
+    private void restart() throws StorageException {
+        store.close();
+        disk = disk.settle().kill();
+        start();
+    }
+
+    private OpenFile open(FileEntry entry) throws StorageException {
+        Opening opening = store.open(entry.path(), entry.sha256(), entry.sizeBytes());
+        assertThat(opening).isInstanceOf(Opening.Opened.class);
+        return store.verifying(entry, ((Opening.Opened) opening).file());
+    }
+
+    private static byte[] read(OpenFile file, long position, int length) throws StorageException {
+        ByteBuffer target = ByteBuffer.allocate(length);
+        int count = file.read(target, position);
+        assertThat(target.position()).isEqualTo(Math.max(0, count));
+        return Arrays.copyOf(target.array(), target.position());
+    }
+
+    private void assertReadable(FileEntry entry, byte[] content) throws StorageException {
+        try (OpenFile file = open(entry)) {
+            assertThat(read(file, 0, content.length)).isEqualTo(content);
+        }
+    }
+
+    private void assertDamageIsFound(FileEntry entry) throws StorageException {
+        disk.rot(entry.path().value(), 5);
+        try (OpenFile file = open(entry)) {
+            assertThatThrownBy(() -> read(file, 0, 10)).hasMessageContaining("is damaged");
+        }
+    }
+
+    private static String checksumsOf(FileEntry entry) {
+        return Names.CHECKSUMS + "/" + entry.sha256().hex();
+    }
+
+    private FileEntry pullWithoutChecksums() throws StorageException {
+        FileEntry entry = fixture.pull(store, "a", LARGE, 1);
+        assertThat(disk.delete(checksumsOf(entry))).isTrue();
+        restart();
+        return entry;
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 1, BLOCK_BYTES - 1, BLOCK_BYTES, 3 * BLOCK_BYTES + 1, CHUNK_BYTES, 2 * CHUNK_BYTES})
+    void everyRangeOfAnIntactFileIsReadCompletely(int size) throws Exception {
+        byte[] content = bytes(size, 2);
+        Random random = new Random(size);
+        try (OpenFile file = open(fixture.pull(store, "a", content, 1))) {
+            for (int i = 0; i < 100; i++) {
+                int unit = i % 3 == 1 ? BLOCK_BYTES : 1;
+                int from = random.nextInt(size + 1) / unit * unit;
+                int length = 1 + random.nextInt(i % 2 == 0 ? 100 : 4 * BLOCK_BYTES);
+                assertThat(read(file, from, length))
+                        .isEqualTo(Arrays.copyOfRange(content, from, Math.min(size, from + length)));
+            }
+            assertThat(file.read(ByteBuffer.allocate(1), size)).isEqualTo(-1);
+        }
+        assertThat(fixture.toVerify).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, BLOCK_BYTES - 1, BLOCK_BYTES, CHUNK_BYTES, CHUNK_BYTES + BLOCK_BYTES + 16})
+    void onlyTheReadsOfTheDamagedBlockFailAndOneRepairStarts(int damaged) throws Exception {
+        FileEntry entry = fixture.pull(store, "a", LARGE, 1);
+        restart();
+        disk.rot("a", damaged);
+        int start = damaged / BLOCK_BYTES * BLOCK_BYTES;
+
+        try (OpenFile file = open(entry)) {
+            assertThat(read(file, 0, start)).isEqualTo(Arrays.copyOf(LARGE, start));
+            assertThat(fixture.toVerify).isEmpty();
+            ByteBuffer all = ByteBuffer.allocateDirect(LARGE.length);
+            assertThatThrownBy(() -> file.read(all, 0)).hasMessageContaining("is damaged");
+            assertThat(all.position()).isZero();
+            assertThat(fixture.toVerify).contains(entry);
+
+            fixture.toVerify.clear();
+            assertThatThrownBy(() -> read(file, damaged, 1)).isInstanceOf(StorageException.class);
+            assertThat(fixture.toVerify).isEmpty();
+        }
+        assertThat(store.open(entry.path(), entry.sha256(), entry.sizeBytes())).isInstanceOf(Opening.NotReady.class);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {10, 4_096, 3 * BLOCK_BYTES, CHUNK_BYTES})
+    void aSmallFileIsVerifiedWithoutStoredChecksums(int size) throws Exception {
+        byte[] content = bytes(size, 2);
+        FileEntry readBefore = fixture.pull(store, "a", content, 1);
+        assertReadable(readBefore, content);
+
+        assertDamageIsFound(readBefore);
+        assertDamageIsFound(fixture.pull(store, "b", bytes(size, 3), 2));
+        assertThat(disk.list(Names.CHECKSUMS)).isEmpty();
+    }
+
+    @Test
+    void damageAfterTheFirstReadIsFound() throws Exception {
+        try (OpenFile file = open(fixture.pull(store, "a", bytes(100, 2), 1))) {
+            assertThat(read(file, 0, 100)).hasSize(100);
+            disk.rot("a", 5);
+            assertThatThrownBy(() -> read(file, 0, 100)).hasMessageContaining("is damaged");
+        }
+    }
+
+    @Test
+    void aLargeFileWithoutChecksumsIsReadWithoutAHash() throws Exception {
+        FileEntry entry = pullWithoutChecksums();
+
+        disk.rot("a", LARGE.length - 1); // a hash would find this
+        try (OpenFile file = open(entry)) {
+            assertThat(read(file, 0, CHUNK_BYTES)).isEqualTo(Arrays.copyOf(LARGE, CHUNK_BYTES));
+        }
+        assertThat(fixture.toVerify).isEmpty();
+    }
+
+    @Test
+    void aLargeFileWithoutChecksumsGetsThemFromAVerification() throws Exception {
+        FileEntry entry = pullWithoutChecksums();
+        assertReadable(entry, LARGE);
+
+        assertThat(store.verify(entry, 0)).isEqualTo(Presence.HERE);
+        assertDamageIsFound(entry);
+    }
+
+    @Test
+    void aFileWhoseChecksumsCannotBeStoredStillCountsAsIntact() throws Exception {
+        FileEntry entry = pullWithoutChecksums();
+        disk.failWhen(StorageException.Kind.NO_ROOM, step -> step.contains(Names.CHECKSUMS));
+
+        assertThat(store.verify(entry, 0)).isEqualTo(Presence.HERE);
+        assertReadable(entry, LARGE);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 11, 19, 20, 100, 127})
+    void damagedChecksumsAreIgnoredUntilAVerificationReplacesThem(int offset) throws Exception {
+        FileEntry entry = fixture.pull(store, "a", LARGE, 1);
+        disk.rot(checksumsOf(entry), offset);
+
+        assertReadable(entry, LARGE);
+
+        assertThat(store.verify(entry, 0)).isEqualTo(Presence.HERE);
+        assertDamageIsFound(entry);
+    }
+
+    @Test
+    void theChecksumsOfAnotherContentAreIgnored() throws Exception {
+        FileEntry entry = fixture.pull(store, "a", LARGE, 1);
+        FileEntry other = fixture.pull(store, "b", bytes(LARGE.length, 2), 2);
+        try (Disk.Writer out = disk.write(checksumsOf(entry))) {
+            out.write(ByteBuffer.wrap(disk.bytes(checksumsOf(other))), 0);
+        }
+
+        assertReadable(entry, LARGE);
+    }
+
+    @Test
+    void unreadableChecksumsAreIgnored() throws Exception {
+        FileEntry entry = fixture.pull(store, "a", LARGE, 1);
+        disk.failReads(name -> name.contains(Names.CHECKSUMS));
+
+        assertReadable(entry, LARGE);
+    }
+
+    @Test
+    void aScanDeletesTheChecksumsOfAFileThatAnOlderBuildHasDeleted() throws Exception {
+        FileEntry entry = fixture.pull(store, "a", LARGE, 1);
+        disk.write(Names.CHECKSUMS + "/" + Sha256.OF_EMPTY.hex()).close();
+
+        store.collect();
+
+        assertThat(disk.list(Names.CHECKSUMS)).containsExactly(entry.sha256().hex());
+    }
+
+    @Test
+    void theFormatOfTheChecksumsStays() throws Exception {
+        FileEntry entry = fixture.pull(store, "a", LARGE, 1);
+
+        ByteBuffer expected = ByteBuffer.allocate(128);
+        expected.put("FRBLOCKS".getBytes(StandardCharsets.US_ASCII)).putInt(1).putLong(LARGE.length);
+        for (int at = 0; at < LARGE.length; at += 65_536) {
+            expected.putInt(RecordCodec.crc(ByteBuffer.wrap(LARGE, at, Math.min(65_536, LARGE.length - at))));
+        }
+        expected.put(entry.sha256().toBytes()).putInt(RecordCodec.crc(expected.slice(0, 124)));
+        assertThat(disk.bytes(checksumsOf(entry))).isEqualTo(expected.array());
+    }
+}
