@@ -19,6 +19,7 @@ public final class Summary {
     static final Summary NONE = new Summary(false, null);
 
     private final boolean hasApplication;
+    private final boolean startsAlone;
     private final @Nullable UUID history;
     /** The log of the application's group, while only the servers in it may give this one a history. */
     private final @Nullable ApplicationLog wholeLog;
@@ -37,6 +38,7 @@ public final class Summary {
     /** The summary of a group that has not been inspected yet. */
     Summary(boolean hasApplication, @Nullable UUID history) {
         this.hasApplication = hasApplication;
+        this.startsAlone = hasApplication;
         this.history = history;
         this.wholeLog = null;
         this.wait = Optional.empty();
@@ -56,6 +58,7 @@ public final class Summary {
         Replica files = facts.local().files();
         boolean hasSurvey = facts.survey() != null;
         hasApplication = own != null;
+        startsAlone = reasonToWait == null && !facts.isLeaving() && facts.hasLogOfGroup();
         history = facts.record().ownsFiles() ? facts.record().history() : null;
         wholeLog = history == null ? facts.wholeLog().orElse(null) : null;
         index = own == null ? Long.MAX_VALUE : own.index();
@@ -188,5 +191,10 @@ public final class Summary {
      */
     public Optional<Problem> applicationProblem() {
         return closedApplication;
+    }
+
+    /** Returns false once an inspection has shown that the file group cannot start from this server's own log. */
+    public boolean startsAlone() {
+        return startsAlone;
     }
 }

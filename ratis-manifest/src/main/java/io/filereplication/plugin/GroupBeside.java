@@ -162,6 +162,14 @@ final class GroupBeside {
                 : Optional.of(Code.AWAITING_GROUP.problem("The files beside " + hosted.id() + " are starting"));
     }
 
+    /** Returns true if the server will get the file group from its own disk, without a reply of another server. */
+    boolean startsAlone() {
+        return !owner.isClosed()
+                && failure.isEmpty()
+                && removal.problem().isEmpty()
+                && summary().startsAlone();
+    }
+
     /** Present while the two groups have different members. */
     Optional<Problem> membersProblem() {
         return summary().membersProblem(hosted.newestConfiguration());

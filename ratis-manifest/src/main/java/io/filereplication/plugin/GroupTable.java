@@ -367,7 +367,7 @@ final class GroupTable implements Referrals.Receiver {
         return open.get(withFilesBeside.contains(id) ? GroupBeside.idOf(id) : id);
     }
 
-    private synchronized List<GroupParts> all() {
+    synchronized List<GroupParts> all() {
         return open.values().stream().map(ReplicatedGroup::parts).toList();
     }
 

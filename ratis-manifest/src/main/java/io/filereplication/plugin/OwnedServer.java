@@ -63,6 +63,8 @@ final class OwnedServer {
     /** Completes when the start has ended in any way. Null before the start. Guarded by this object. */
     private @Nullable CompletableFuture<Void> start;
 
+    private volatile boolean hasAwaitedLogs;
+
     /**
      * Builds the plugin and then the server, with the same id, properties and parameters.
      *
@@ -162,13 +164,14 @@ final class OwnedServer {
 
     /**
      * Starts the server and the plugin between the two steps, unless they run already. Closes both if anything fails.
+     * Then waits for the logs of the file groups, which {@link #close} does not await.
      */
     void start(CheckedRunnable<IOException> before, CheckedRunnable<IOException> after) throws IOException {
         CompletableFuture<Void> ended = new CompletableFuture<>();
         CompletableFuture<Void> earlier = beginStart(ended);
         if (earlier != null) {
             earlier.join();
-            requireOpen();
+            awaitLogs();
             return;
         }
         boolean hasFailed = true;
@@ -190,6 +193,14 @@ final class OwnedServer {
             } else if (hasFailed) {
                 close();
             }
+        }
+        awaitLogs();
+    }
+
+    private void awaitLogs() {
+        if (!hasAwaitedLogs) {
+            StartWait.await(plugin.groups().all(), isClosing::get);
+            hasAwaitedLogs = true;
         }
         requireOpen();
     }
