@@ -52,7 +52,7 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
         AWAITING_GROUP("a-node-waits-for-its-group"),
         AWAITING_LEADER("a-node-waits-for-its-group"),
         JOINING("a-node-waits-for-its-group"),
-        MEMBER_TOO_OLD("a-node-waits-for-its-group"),
+        MEMBER_TOO_OLD("a-node-needs-a-newer-build"),
         NOT_A_MEMBER("a-first-start-ends-with-exit-code-2"),
         NEVER_ADDED("the-settings-list-nodes-that-are-not-members"),
         REMOVED("remove-a-node-permanently"),
@@ -72,10 +72,7 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
         APPLICATION_GROUP_CLOSED("ratis-has-closed-the-group-of-the-application"),
         EARLIER_FILES("a-server-has-files-of-an-earlier-group"),
         ENTRIES_BLOCKED("a-member-gets-no-log-entries"),
-        /**
-         * The problem is the application's own, or its member has release 0.3.0 or older, or a code that this build
-         * does not know.
-         */
+        /** The problem is the application's own, or has a code that this build does not know. */
         UNKNOWN("problem-codes");
 
         private final String section;

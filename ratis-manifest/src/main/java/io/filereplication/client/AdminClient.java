@@ -113,16 +113,16 @@ public final class AdminClient {
 
     /** Like {@link #list(RaftPeer)}. Ratis ignores {@code requestGroup}, but the plugin's interceptors read it. */
     public List<RaftGroupId> list(RaftGroupId requestGroup, RaftPeer server) throws IOException {
-        return listReply(requestGroup, server).getGroupIds();
+        return listReply(requestGroup, server, server.getId()).getGroupIds();
     }
 
-    /** Like {@link #list(RaftGroupId, RaftPeer)}, but returns the complete reply. */
-    public GroupListReply listReply(RaftGroupId requestGroup, RaftPeer server) throws IOException {
+    /** Like {@link #list(RaftGroupId, RaftPeer)}, but names {@code replyId}, and returns the complete reply. */
+    public GroupListReply listReply(RaftGroupId requestGroup, RaftPeer server, RaftPeerId replyId) throws IOException {
         GroupListReplyProto list = send(
                 server,
                 call(
                         AdminProtocolServiceGrpc.getGroupListMethod(),
-                        callId -> new GroupListRequest(id, server.getId(), requestGroup, callId),
+                        callId -> new GroupListRequest(id, replyId, requestGroup, callId),
                         ClientProtoUtils::toGroupListRequestProto,
                         reply -> ClientProtoUtils.toGroupListReplyProto((GroupListReply) reply)));
         return ClientProtoUtils.toGroupListReply(list);
@@ -186,23 +186,6 @@ public final class AdminClient {
         if (failure != null) {
             throw failure;
         }
-    }
-
-    /** Sends a query to the state machine of one server, as a stale read. Blocks. */
-    public ByteString query(RaftGroupId group, RaftPeer server, ByteString query) throws IOException {
-        RaftClientRequest request = RaftClientRequest.newBuilder()
-                .setClientId(id)
-                .setServerId(server.getId())
-                .setGroupId(group)
-                .setCallId(CallId.getAndIncrement())
-                .setMessage(Message.valueOf(query))
-                .setType(RaftClientRequest.staleReadRequestType(-1))
-                .build();
-        RaftClientReply reply = await(server, List.of(group, query), () -> connections.send(server, request));
-        if (!reply.isSuccess()) {
-            throw new IOException(server.getId() + " has rejected a query of " + group, reply.getException());
-        }
-        return reply.getMessage().getContent();
     }
 
     private <Q, R> R send(RaftPeer server, AdminCall<Q, R> call) throws IOException {

@@ -34,7 +34,7 @@ import org.jspecify.annotations.Nullable;
  * server sends it once, and gets the replies of all groups. While those stay the same, it gets only their digest, so
  * the traffic does not depend on the number of groups.
  *
- * <p>A group that gets no reply in this way sends a request of its own. Releases up to 0.7.0 know only those.
+ * <p>A group that gets no reply in this way sends a request of its own.
  *
  * <p>Thread-safe. Never blocks.
  */

@@ -75,7 +75,7 @@ final class Link {
     /**
      * @param entries the state of this node's entries to the member. They need a large probe unless they are open
      * @param obstacle null unless a port has been blocked for long enough to report it
-     * @param report null before the member's first reply, and if it runs an older build
+     * @param report null before the member's first reply
      * @param dropsEntries true if log entries are blocked in either direction
      * @param needsConnectionTest true if Ratis's own connection should be tested in this round
      */

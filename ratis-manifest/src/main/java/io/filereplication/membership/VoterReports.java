@@ -117,7 +117,7 @@ public final class VoterReports {
                 .toList();
     }
 
-    /** Builds up to 1.2.0 report only the problem. */
+    /** A status reads its statistics and its problems at different moments, so either one suffices. */
     private static boolean doubtsRoot(NodeStatus reporter, NodeId owner) {
         return reporter.statistics().containsKey(DiskProbe.unconfirmedRootOf(owner))
                 || (reporter.id().equals(owner) && replacedRoot(reporter).isPresent());

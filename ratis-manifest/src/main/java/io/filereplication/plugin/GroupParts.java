@@ -2,6 +2,8 @@ package io.filereplication.plugin;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.NodeId;
+import io.filereplication.fetch.FetchException;
 import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.client.GroupFiles;
@@ -142,7 +144,7 @@ final class GroupParts implements AutoCloseable {
         manifest = stateMachine == null ? Objects.requireNonNull(settings.manifest()) : stateMachine.manifest();
         store = openStore();
 
-        raft = new GroupRaft(context, manifest, stateMachine, store, enrollment, beside, this::onStandingChecked);
+        raft = new GroupRaft(context, manifest, stateMachine, store, enrollment, beside, this::testHandshake, this::onStandingChecked);
         leadership = new GroupLeadership(context, manifest, raft);
         files = newFiles(pull);
 
@@ -396,6 +398,10 @@ final class GroupParts implements AutoCloseable {
 
     Optional<GroupRemoval> removal() {
         return beside().map(GroupBeside::removal);
+    }
+
+    private void testHandshake(NodeId member) throws FetchException, InterruptedException {
+        files.fetcher.testHandshake(member);
     }
 
     /** A callback in the constructor cannot read a final field that is assigned later. */

@@ -18,6 +18,7 @@ import io.filereplication.membership.ListedMembers;
 import io.filereplication.membership.LogIdentity;
 import io.filereplication.membership.LogWitness;
 import io.filereplication.membership.MembershipReport;
+import io.filereplication.membership.OldMembers;
 import io.filereplication.membership.Participation;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Standing;
@@ -59,6 +60,7 @@ final class GroupRaft {
 
     final RaftMembership members;
     final Participation participation;
+    final OldMembers oldMembers;
     final GroupClient client;
     final Writer writer;
     final ReadBarrier barrier;
@@ -86,6 +88,7 @@ final class GroupRaft {
             LocalFiles store,
             @Nullable Enrollment enrollment,
             @Nullable HostedGroup hosted,
+            OldMembers.Handshake handshake,
             Runnable onStandingChecked)
             throws StorageException {
         this.context = context;
@@ -120,9 +123,13 @@ final class GroupRaft {
                 members::allAndListed,
                 clients::apply,
                 context.kind()));
-        if (enrollment != null) {
-            histories().setRepliers((asked, reply, failure) -> onResult(asked, reply, failure, connections));
-        }
+        oldMembers = new OldMembers(members::members, handshake, context.newScheduler("versions", 1)::executeSoon);
+        histories().setRepliers((asked, reply, failure) -> {
+            oldMembers.onResult(RaftIds.nodeId(asked), reply);
+            if (enrollment != null) {
+                onResult(asked, reply, failure, connections);
+            }
+        });
         client = clients.apply(() -> ofThisHistory(members.all()));
         UUID process = new UUID(context.random().nextLong(), context.random().nextLong());
         writer = new Writer(

@@ -52,8 +52,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <ol>
  *   <li>If a voter leaves, notify it and the listeners, whose puts then need at least two copies. End the round. From
- *       then on, no put takes effect that relied on earlier voters, or only on the leaving one. Builds up to 0.5.0
- *       ignore the notice.
+ *       then on, no put takes effect that relied on earlier voters, or only on the leaving one.
  *   <li>Wait until each file that was registered until then is on at least half as many remaining voters as the group
  *       will have.
  *   <li>Write a log entry, and wait until a quorum of the new voters has applied it. Ratis does not check this, and a
@@ -71,7 +70,9 @@ import org.jspecify.annotations.Nullable;
  * <p>A node that reports {@code root_replaced} may run without the volume of its files. Its denials excuse no file in a
  * change that gives up its disk. It is also no copy when a removal gives up another disk, although the automatic
  * replacement of a lost node counts it. Mount its volume, or call {@link ReplicatedGroup#acceptManifestAsync} there if
- * its disk is really new. A member of release 1.2.0 makes its changes without these checks.
+ * its disk is really new.
+ *
+ * <p>A voter that the status reports as {@code member_too_old} counts as silent.
  *
  * <p>A file group that {@linkplain FileReplicationPlugin.Builder#followMembers follows the application's group} takes
  * these steps by itself. It rejects a change that contradicts that group, unless the change is forced.

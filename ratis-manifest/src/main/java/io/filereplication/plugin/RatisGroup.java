@@ -16,6 +16,7 @@ import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.GroupMembers;
 import io.filereplication.membership.LogIdentity;
+import io.filereplication.membership.OldMembers;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Succession.Reason;
 import io.filereplication.membership.VoterReports;
@@ -71,6 +72,7 @@ final class RatisGroup implements MemberChange.Group {
     private final Manifest manifest;
     private final RaftMembership membership;
     private final LogIdentity histories;
+    private final OldMembers oldMembers;
     private final Writer writer;
     private final Optional<GroupBeside> beside;
     private final LocalFileReplication replication;
@@ -97,6 +99,7 @@ final class RatisGroup implements MemberChange.Group {
         this.manifest = manifest;
         this.membership = raft.members;
         this.histories = raft.histories();
+        this.oldMembers = raft.oldMembers;
         this.writer = raft.writer;
         this.beside = raft.beside();
         this.replication = files.replication;
@@ -262,6 +265,10 @@ final class RatisGroup implements MemberChange.Group {
                     new TreeMap<>(voters.nodes(MEMBER_TIMEOUT).get());
             replies.replaceAll((voter, reply) -> histories.isOther(voter)
                     ? new MemberAnswer.Silent<>("it belongs to another history of the group")
+                    : reply);
+            // Such a voter may omit what speaks against a change, such as a doubt about its storage root.
+            replies.replaceAll((voter, reply) -> oldMembers.contains(voter)
+                    ? new MemberAnswer.Silent<>("its release is too old: upgrade it")
                     : reply);
             return replies;
         } catch (ExecutionException e) {

@@ -16,11 +16,12 @@ import org.jspecify.annotations.Nullable;
  * @param members the voters and listeners in the member's Raft configuration
  * @param hasLeader true if the member knows a leader
  * @param hasRequester true if the requester has written to this log. A member that does not know yet reports true, and
- *     no leader. Older builds report false
+ *     no leader
  * @param requesterIndex an index that the requester's log is known to have had, or -1
  * @param abstains true if the member may have lost log entries or cannot write its log, and must not get votes
- * @param commits the first and the last committed entry of each recent term; empty from older builds
- * @param listeners the subset of {@code members} without a vote; empty from builds up to 0.2.0
+ * @param commits the first and the last committed entry of each recent term
+ * @param listeners the subset of {@code members} without a vote
+ * @param mayBeTooOld true if the member has replied without naming a version of the wire protocol that this build has
  */
 public record MemberLog(
         NodeId id,
@@ -33,7 +34,8 @@ public record MemberLog(
         long requesterIndex,
         boolean abstains,
         List<Commit> commits,
-        Set<NodeId> listeners) {
+        Set<NodeId> listeners,
+        boolean mayBeTooOld) {
     /**
      * A committed entry.
      *
@@ -91,6 +93,7 @@ public record MemberLog(
         private boolean abstains;
         private List<Commit> commits = List.of();
         private Set<NodeId> listeners = Set.of();
+        private boolean mayBeTooOld;
 
         private Builder(NodeId id) {
             this.id = id;
@@ -146,6 +149,11 @@ public record MemberLog(
             return this;
         }
 
+        public Builder mayBeTooOld(boolean mayBeTooOld) {
+            this.mayBeTooOld = mayBeTooOld;
+            return this;
+        }
+
         public MemberLog build() {
             return new MemberLog(
                     id,
@@ -158,7 +166,8 @@ public record MemberLog(
                     requesterIndex,
                     abstains,
                     commits,
-                    listeners);
+                    listeners,
+ mayBeTooOld);
         }
     }
 }

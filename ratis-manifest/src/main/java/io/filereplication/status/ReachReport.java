@@ -65,10 +65,7 @@ public record ReachReport(
                 .toByteString();
     }
 
-    /**
-     * Decodes the reply to {@link #REQUEST}. Returns null if it has no valid report, like the replies of builds up to
-     * 0.3.0.
-     */
+    /** Decodes the reply to {@link #REQUEST}. Returns null if it has no valid report. */
     public static @Nullable ReachReport decode(ByteString reply) {
         try {
             NodeStatusProto status = NodeStatusProto.parseFrom(reply);
@@ -78,7 +75,7 @@ public record ReachReport(
                     : new ReachReport(
                             NodeId.of(message.getId()),
                             message.getMayLead(),
-                            message.getElectable() || message.getMayLead(),
+                            message.getElectable(),
                             message.getLinks(),
                             StatusMessages.nodeIds(message.getReachedList()),
                             StatusMessages.nodeIds(message.getRaftBlockedList()),

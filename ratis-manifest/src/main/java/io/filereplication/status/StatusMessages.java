@@ -19,6 +19,7 @@ import io.filereplication.status.proto.StatusProtocol.ProblemProto;
 import io.filereplication.status.proto.StatusProtocol.ProcessProto;
 import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import io.filereplication.status.proto.StatusProtocol.TrashProto;
+import io.filereplication.wire.Protocol;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -77,7 +78,6 @@ public final class StatusMessages {
         return NodeStatusProto.newBuilder().setArrivals(position).build().toByteString();
     }
 
-    /** Returns 0 for the replies of builds up to 0.7.0. */
     public static long decodeArrivals(ByteString reply) {
         return parse(reply, "a count of arrivals").getArrivals();
     }
@@ -281,7 +281,8 @@ public final class StatusMessages {
                 .setNextHistory(log.nextHistory())
                 .setHasRequester(log.hasRequester())
                 .setRequesterIndex(log.requesterIndex() + 1)
-                .setAbstains(log.abstains());
+                .setAbstains(log.abstains())
+.setWireVersion(log.mayBeTooOld() ? 0 : Protocol.MAX_VERSION);
         log.commits()
                 .forEach(commit -> message.addCommitsBuilder()
                         .setTerm(commit.term())
@@ -298,15 +299,11 @@ public final class StatusMessages {
         return message.build().toByteString();
     }
 
-    /** Decodes the description of a log. Older builds reply with their status, which has no history. */
+    /** Decodes the description of a log. */
     public static MemberLog decodeLog(ByteString bytes) {
         NodeStatusProto message = parse(bytes, "an answer about a log");
-        // After a restart, some older builds name the log's history, but say that nothing is committed yet.
-        boolean hasEntries = message.getCommittedIndex() > 0
-                || !message.getHistory().isEmpty()
-                || !message.getNextHistory().isEmpty();
         return MemberLog.newBuilder(NodeId.of(message.getId()))
-                .hasEntries(hasEntries)
+                .hasEntries(message.getCommittedIndex() > 0)
                 .history(message.hasHistory() ? message.getHistory() : null)
                 .nextHistory(message.getNextHistory())
                 .members(message.getMembersList().stream()
@@ -316,6 +313,7 @@ public final class StatusMessages {
                 .hasRequester(message.getHasRequester())
                 .requesterIndex(message.getRequesterIndex() - 1)
                 .abstains(message.getAbstains())
+.mayBeTooOld(message.getWireVersion() < Protocol.MIN_VERSION)
                 .commits(message.getCommitsList().stream()
                         .limit(MemberLog.MAX_COMMITS)
                         .map(commit ->
@@ -344,9 +342,6 @@ public final class StatusMessages {
                 .toByteString();
     }
 
-    /**
-     * Decodes the reply to a join request. Builds that do not know the request send an empty reply, or their status.
-     */
     public static JoinReply decodeJoin(ByteString bytes) {
         JoiningProto reply = parse(bytes, "an answer to a request to join").getJoining();
         return new JoinReply(reply.getState(), reply.getWorking());

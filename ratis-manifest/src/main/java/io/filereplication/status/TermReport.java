@@ -109,10 +109,7 @@ public record TermReport(
         return NodeStatusProto.newBuilder().setTermReport(message).build().toByteString();
     }
 
-    /**
-     * Decodes the reply to {@link #REQUEST}. Returns null if it has no valid report, like the replies of builds up to
-     * 0.2.0.
-     */
+    /** Decodes the reply to {@link #REQUEST}. Returns null if it has no valid report. */
     public static @Nullable TermReport decode(ByteString reply) {
         try {
             NodeStatusProto status = NodeStatusProto.parseFrom(reply);

@@ -32,6 +32,7 @@ final class ProblemCodesTest {
             "membership/LogIdentity",
             "membership/LogState",
             "membership/MembershipReport",
+            "membership/OldMembers",
             "membership/Reachability",
             "node/RunningNode",
             "plugin/GroupContext",

@@ -132,6 +132,19 @@ final class PeerSessions {
         return null;
     }
 
+    /** Makes a handshake whose session no request uses. It neither delays nor replaces the workers' handshakes. */
+    void testHandshake(NodeId server, CancellableWait waiting) throws FetchException, InterruptedException {
+        Hello hello = startHandshake(server, waiting);
+        try {
+            ClientSession session = null;
+            while (session == null) {
+                session = complete(server, hello, waiting, config.acknowledgementTimeout());
+            }
+        } finally {
+            hello.response().close();
+        }
+    }
+
     /** The latest session with {@code server}, which may need a renewal, or null. Never blocks. */
     @Nullable
     ClientSession latest(NodeId server) {
