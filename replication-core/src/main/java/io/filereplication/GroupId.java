@@ -13,9 +13,7 @@ public record GroupId(UUID value) {
 
     /**
      * Returns the id that members use when they exchange the snapshots of this group's state machine. Such messages
-     * have their own sessions and never reach the server of the group's files, which may run an older build. An older
-     * node would reject a new request in the sessions of the files like a stranger's, and the client would give up a
-     * good session.
+     * have their own sessions and never reach the server of the group's files.
      */
     public GroupId ofSnapshots() {
         return new GroupId(UUID.nameUUIDFromBytes(("snapshots of " + value).getBytes(StandardCharsets.UTF_8)));

@@ -45,7 +45,7 @@ public final class RemovalNotice {
         return NodeStatusProto.newBuilder().setNoticeId(id).build().toByteString();
     }
 
-    /** Returns the id in a reply. The replies of builds up to 0.5.0 have none. */
+    /** Returns the id in a reply, if it has one. */
     public static OptionalLong idOf(ByteString reply) {
         try {
             NodeStatusProto status = NodeStatusProto.parseFrom(reply);

@@ -153,21 +153,18 @@ public final class StatusMessages {
                         .setAttempts(failure.attempts())
                         .setReason(failure.reason())));
         NodeStatus.ProcessStatus process = status.process();
-        if (process != null) {
             ProcessProto.Builder sent = message.getProcessBuilder()
                     .setVersion(process.version())
                     .setUptimeMillis(process.uptime().toMillis())
                     .setFreeBytes(process.freeBytes())
                     .setDiskBytes(process.diskBytes());
             NodeStatus.Trash trash = process.trash();
-            if (trash != null) {
-                sent.getTrashBuilder()
+                            sent.getTrashBuilder()
                         .setFiles(trash.files())
                         .setBytes(trash.bytes())
                         .setOldestAgeMillis(trash.oldestAgeMillis())
                         .setMaxBytes(trash.maxBytes())
                         .setEarlyFiles(trash.earlyFiles());
-            }
             process.received().forEach((peer, bytes) -> sent.putReceived(peer.value(), bytes));
             process.transfers()
                     .forEach(transfer -> sent.addTransfersBuilder()
@@ -177,7 +174,6 @@ public final class StatusMessages {
                             .addAllSources(transfer.sources().stream()
                                     .map(NodeId::value)
                                     .toList()));
-        }
         return message.build().toByteString();
     }
 
@@ -226,7 +222,7 @@ public final class StatusMessages {
                                 failure.getReason()))
                         .toList(),
                 statistics,
-                message.hasProcess() ? process(message.getProcess()) : null,
+                process(message.getProcess()),
                 IntStream.range(0, message.getProblemsCount())
                         .mapToObj(i -> problem(message, i))
                         .toList());
@@ -244,6 +240,9 @@ public final class StatusMessages {
     }
 
     private static NodeStatus.ProcessStatus process(ProcessProto message) {
+if (!message.hasTrash()) {
+throw new IllegalArgumentException("its release is too old: upgrade it");
+}
         Map<NodeId, Long> received = new HashMap<>();
         message.getReceivedMap().forEach((peer, bytes) -> received.put(NodeId.of(peer), bytes));
         return new NodeStatus.ProcessStatus(
@@ -261,7 +260,7 @@ public final class StatusMessages {
                                         .map(NodeId::of)
                                         .toList()))
                         .toList(),
-                message.hasTrash() ? trash(message.getTrash()) : null);
+                trash(message.getTrash()));
     }
 
     private static NodeStatus.Trash trash(TrashProto message) {

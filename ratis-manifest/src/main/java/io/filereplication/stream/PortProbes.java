@@ -19,7 +19,7 @@ import java.util.concurrent.CompletionException;
  *
  * <p>A port whose bytes arrive passes without a probe, which could time out on a full link.
  *
- * <p>Older builds would count and log a probe of the file protocol as a rejected request.
+ * <p>A probe sends no bytes, so the peer neither counts nor logs it as a rejected request.
  *
  * <p>Thread-safe. Never blocks.
  */

@@ -39,8 +39,7 @@ final class WriteOutlookTest {
                             members,
                             List.of(),
                             List.of(),
-                            statistics,
-                            null,
+                            statistics, SampleProcess.IDLE,
                             id.equals(IDS.get(1))
                                     ? Stream.of(ofN2)
                                             .map(code -> code.problem(""))

@@ -186,7 +186,7 @@ public final class BackupCommand extends ControlCommand {
         }
         String meant = GUESSES.get(directory.toString());
         if (meant != null) {
-            // No failure, because 0.2.0 accepts every name.
+            // No failure, because a script may use such a name.
             streams.notice("'" + directory + "' is taken for the directory of a new backup, " + backups
                     + ". You may mean 'fr backup DIRECTORY " + meant + "'. If not, write ./" + directory);
         }

@@ -61,7 +61,7 @@ record FileLife(FilePath path, long sizeBytes, long logIndex, long createdMillis
                 && createdMillis + CREATION_LEAD.toMillis() >= input.removedMillis;
     }
 
-    FileLife removedAt(Instant time) {
+    private FileLife removedAt(Instant time) {
         return new FileLife(path, sizeBytes, logIndex, createdMillis, time.toEpochMilli());
     }
 

@@ -132,7 +132,7 @@ public final class Commit {
         }
     }
 
-    /** Chooses a command that older nodes reject if they would ignore a part of the change. */
+    /** A node expects copies and the files of a backup in commands of their own. */
     private RequestProto takeRequest() throws CommandFailure {
         if (hasCopies()) {
             change.setCopies(Objects.requireNonNull(copies));

@@ -14,6 +14,8 @@ import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.status.WriteOutlook;
+import io.filereplication.cli.session.RegisteredFiles;
+import io.filereplication.node.control.CommandFailure;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
@@ -28,8 +30,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Formats the members' status for people and for scripts.
  *
- * @param name empty if the node has an older build
- * @param groupId a UUID; empty if the node has an older build
+ * @param groupId a UUID
  * @param writes null if only one node was asked
  */
 public record StatusOutput(
@@ -39,13 +40,13 @@ public record StatusOutput(
         @Nullable WriteOutlook writes) {
 
     /** {@code due} is a log index that every member should have applied by now, or -1. */
-    static StatusOutput of(List<MemberProto> replies, long due) {
+    static StatusOutput of(List<MemberProto> replies, long due) throws CommandFailure {
         Map<NodeId, MemberAnswer<NodeStatus>> all = new LinkedHashMap<>();
         for (MemberProto reply : replies) {
             all.put(
                     NodeId.of(reply.getId()),
                     reply.hasStatus()
-                            ? new MemberAnswer.Answered<>(StatusMessages.decodeNode(reply.getStatus()))
+                            ? new MemberAnswer.Answered<>(RegisteredFiles.statusOf(reply))
                             : new MemberAnswer.Silent<>(reply.getReason()));
         }
         Set<NodeId> slow = replies.stream()
@@ -112,7 +113,7 @@ public record StatusOutput(
                     .forEach(failure ->
                             lines.add(id + " cannot get " + failure.version().path() + " (" + failure.attempts()
                                     + " attempts): " + failure.reason()));
-            transfers(node)
+            node.process().transfers()
                     .forEach(transfer -> lines.add(id + " receives " + transfer.path() + " from "
                             + String.join(", ", sources(transfer)) + ": " + Amounts.size(transfer.receivedBytes())
                             + " of "
@@ -137,11 +138,6 @@ public record StatusOutput(
 
     private static Stream<Problem> problems(NodeStatus node) {
         return node.problemDetails().stream().map(Advice::added);
-    }
-
-    private static List<Transfer> transfers(NodeStatus node) {
-        NodeStatus.ProcessStatus process = node.process();
-        return process == null ? List.of() : process.transfers();
     }
 
     private static List<String> sources(Transfer transfer) {
@@ -184,7 +180,7 @@ public record StatusOutput(
                         .put("version", failure.version().contentLsn().toString())
                         .put("attempts", failure.attempts())
                         .put("reason", failure.reason()));
-        Stream<Json> transfers = transfers(node).stream()
+        Stream<Json> transfers = node.process().transfers().stream()
                 .map(transfer -> Json.of("path", transfer.path().value())
                         .put("size", transfer.sizeBytes())
                         .put("received", transfer.receivedBytes())
@@ -220,10 +216,8 @@ public record StatusOutput(
                 .put("runbook", code.section());
     }
 
-    public static @Nullable Json json(NodeStatus.@Nullable Trash trash) {
-        return trash == null
-                ? null
-                : Json.of("files", trash.files())
+    public static Json json(NodeStatus.Trash trash) {
+return Json.of("files", trash.files())
                         .put("size_bytes", trash.bytes())
                         .put("oldest_age_ms", trash.oldestAgeMillis())
                         .put("max_bytes", trash.maxBytes())

@@ -134,7 +134,7 @@ public final class DuCommand extends ControlCommand {
         Json json = Json.of("path", sum.path)
                 .put("files", sum.files)
                 .put("size_bytes", sum.bytes)
-                .putIf(sum.path.isEmpty(), "trash", StatusOutput.json(trash))
+                .putIf(sum.path.isEmpty(), "trash", trash == null ? null : StatusOutput.json(trash))
                 .putIf(sum.path.isEmpty(), "uploads", uploadsJson());
         report(
                 json,

@@ -6,7 +6,7 @@ import java.util.Map;
 /**
  * The log index of a view or backup, as the node reports it.
  *
- * @param logIndex negative if the files are not the manifest at one index, or the node has an older build
+ * @param logIndex negative if the files are not the manifest at one index
  * @param excluded the number of files that the node has left out
  */
 public record ViewTotals(long logIndex, long excluded) {

@@ -30,14 +30,8 @@ public final class Amounts {
         return count + (count == 1 ? " file" : " files");
     }
 
-    /**
-     * Formats the size of a trash with the age of its oldest file, such as {@code 1.5 MiB (2h 5m)}. Null is the trash
-     * of an older build.
-     */
-    public static String trash(NodeStatus.@Nullable Trash trash) {
-        if (trash == null) {
-            return "-";
-        }
+    /** Formats the size of a trash with the age of its oldest file, such as {@code 1.5 MiB (2h 5m)}. */
+    public static String trash(NodeStatus.Trash trash) {
         if (trash.files() == 0) {
             return trash.maxBytes() == 0 ? "off" : "empty";
         }

@@ -130,9 +130,9 @@ final class GroupWatch {
         Map<NodeId, Map<NodeId, Long>> rates = new TreeMap<>();
         now.nodes().forEach((id, node) -> {
             NodeStatus then = before.nodes().get(id);
-            ProcessStatus from = then == null ? null : then.process();
-            ProcessStatus to = node.process();
-            if (from != null && to != null) {
+            if (then != null) {
+ProcessStatus from = then.process();
+ProcessStatus to = node.process();
                 // Negative after a restart of the member.
                 long millis = to.uptime().minus(from.uptime()).toMillis();
                 Map<NodeId, Long> senders = new TreeMap<>();

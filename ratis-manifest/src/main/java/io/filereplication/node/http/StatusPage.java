@@ -223,7 +223,7 @@ record StatusPage(
     private Html member(NodeStatus node) {
         long lag = group().lag(node);
         long missing = missingFiles(node);
-        Optional<ProcessStatus> process = Optional.ofNullable(node.process());
+        ProcessStatus process = node.process();
         return row(
                 node.id(),
                 state(node),
@@ -234,14 +234,10 @@ record StatusPage(
                         : lag == 0 ? "up to date" : String.format(Locale.ROOT, "%,d behind", lag),
                 String.format(Locale.ROOT, "%,d (%s)", node.files(), Amounts.size(node.bytes())),
                 missing == 0 ? "none" : String.format(Locale.ROOT, "%,d (%s)", missing, missingSize(node)),
-                node.trash() == null ? UNKNOWN : Amounts.trash(node.trash()),
-                process.filter(known -> known.diskBytes() > 0)
-                        .map(known -> Amounts.size(known.freeBytes()) + " of " + Amounts.size(known.diskBytes()))
-                        .orElse(UNKNOWN),
-                process.map(ProcessStatus::version)
-                        .filter(version -> !version.isEmpty())
-                        .orElse(UNKNOWN),
-                process.map(known -> duration(known.uptime())).orElse(UNKNOWN));
+                Amounts.trash(node.trash()),
+process.diskBytes() > 0 ? Amounts.size(process.freeBytes()) + " of " + Amounts.size(process.diskBytes()) : UNKNOWN,
+process.version().isEmpty() ? UNKNOWN : process.version(),
+duration(process.uptime()));
     }
 
     /** Cells that are not given are unknown. */
