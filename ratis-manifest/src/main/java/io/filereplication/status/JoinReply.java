@@ -7,6 +7,6 @@ package io.filereplication.status;
  * @param isWorking true while the member handles the request. If false, send the request again, to any member
  */
 public record JoinReply(String state, boolean isWorking) {
-    /** The reply of a build that does not handle join requests. */
+    /** The reply of an application's server, which does not handle join requests. */
     public static final JoinReply NONE = new JoinReply("", false);
 }

@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import org.apache.ratis.conf.Parameters;
 import static io.filereplication.plugin.LocalCluster.addGroup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
@@ -305,6 +306,17 @@ class DepartureTest {
         from.start();
         to.start().awaitFile(id, "a");
         from.server.deleteFiles(id, TIMEOUT);
+    }
+
+    /** Such a server repeats the id of each request, as a release that is too old does. */
+    @Test
+    void aServerWithoutThePluginAtTheAddressOfAMemberAllowsNoDeletion() throws Exception {
+        Host from = new Host();
+        EmbeddedMember stranger = new Host(moveWithoutFilesAndStop(from)).member;
+        cluster.start(stranger.ratisBuilder(stranger.plainProperties(), new Parameters(), any -> new BaseStateMachine()));
+        from.awaitSetAside();
+
+        from.assertDeletionIsRejected(Kind.TIMED_OUT, "lacks the plugin or is too old");
     }
 
     @Test

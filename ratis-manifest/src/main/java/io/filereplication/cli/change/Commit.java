@@ -132,7 +132,7 @@ public final class Commit {
         }
     }
 
-    /** A node expects copies and the files of a backup in commands of their own. */
+    /** Copies and the files of a backup travel in commands of their own. */
     private RequestProto takeRequest() throws CommandFailure {
         if (hasCopies()) {
             change.setCopies(Objects.requireNonNull(copies));
