@@ -59,8 +59,7 @@ final class Bootstrap {
     }
 
     /**
-     * Stores the response of {@code member}. A response without a history never replaces one with a history, because a
-     * member of an older build reports no history while it is starting.
+     * Stores the response of {@code member}. A response without a history never replaces one with a history, because a member that has lost its log does not prove that the group is gone.
      */
     void add(NodeId member, MemberLog reply) {
         MemberLog before = responses.get(member);
@@ -91,9 +90,7 @@ final class Bootstrap {
                             + witness.get().id() + " confirms. A node that lost its log must not vote again: "
                             + Standing.newId(self));
         }
-        // A member of release 0.1.0 reports neither its history nor its writer sessions, so it cannot confirm that this
-        // node is new. This node relies on such a member only if joining is disabled.
-        if (find(reply -> listsThisNode(reply) && reply.hasLeader() && !(joins && reply.history() == null))
+        if (find(reply -> listsThisNode(reply) && reply.hasLeader() && reply.history() != null)
                 .isPresent()) {
             return Standing.VOTING;
         }
@@ -212,15 +209,7 @@ final class Bootstrap {
     }
 
     private Standing awaitLeader(MemberLog reply) {
-        return reply.hasLeader()
-                ? waiting(
-                        Code.MEMBER_TOO_OLD,
-                        List.of(reply.id()),
-                        "waits, because " + reply.id()
-                                + " has an older release, and cannot tell if this node has lost its log. Upgrade "
-                                + reply.id()
-                                + ", or start this node without joining " + Hints.JOIN + " if it is new")
-                : waiting(
+        return waiting(
                         Code.AWAITING_LEADER,
                         List.of(reply.id()),
                         "waits until the group of " + reply.id()

@@ -254,7 +254,7 @@ final class BootstrapTest {
     }
 
     @Test
-    void aNewNodeWaitsIfAMemberOfAnOlderBuildHasLogEntriesButNoLeader() {
+    void aNewNodeWaitsIfAMemberWithAnUnknownHistoryHasLogEntriesButNoLeader() {
         Bootstrap bootstrap = bootstrap(false);
         Set<NodeId> members = Set.of(SELF, OTHERS.get(0), OTHERS.get(1));
         bootstrap.add(
@@ -279,7 +279,6 @@ final class BootstrapTest {
         }
     }
 
-    /** Directly after a restart, a member of an older build wrongly reports an empty log. */
     @Test
     void aLaterReportOfAnEmptyLogDoesNotReplaceAMembersReportOfAnExistingGroup() {
         Bootstrap bootstrap = bootstrap(true);
@@ -301,7 +300,7 @@ final class BootstrapTest {
     }
 
     @Test
-    void ifAMemberIsTooOldToReportItsHistoryANewNodeVotesOnlyWithJoiningDisabled() {
+    void aMemberThatDoesNotKnowItsHistoryCannotConfirmThatANodeIsNew() {
         for (boolean joins : new boolean[] {false, true}) {
             Bootstrap bootstrap = bootstrap(joins);
             bootstrap.add(
@@ -312,7 +311,7 @@ final class BootstrapTest {
                             .hasLeader(true)
                             .build());
 
-            assertThat(bootstrap.decide().kind()).isEqualTo(joins ? Kind.WAITING : Kind.VOTING);
+            assertThat(bootstrap.decide().kind()).isEqualTo(Kind.WAITING);
         }
     }
 

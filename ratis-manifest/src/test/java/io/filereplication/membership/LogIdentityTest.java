@@ -250,9 +250,9 @@ final class LogIdentityTest {
 
     @Test
     void aMemberThatDoesNotSupportTheHistoryQueryIsAccepted() {
-        CompletableFuture<Optional<String>> ofOlderBuild = receiveRpc();
+        CompletableFuture<Optional<String>> withoutHistory = receiveRpc();
         respond(NodeStatusProto.newBuilder().setCommittedIndex(9));
-        assertThat(ofOlderBuild).isCompletedWithValue(Optional.empty());
+        assertThat(withoutHistory).isCompletedWithValue(Optional.empty());
 
         CompletableFuture<Optional<String>> ofApplication =
                 rejection(logIdentity, new LogIdentity.Sender(), OTHER, null);
