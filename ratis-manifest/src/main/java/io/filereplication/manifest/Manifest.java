@@ -564,8 +564,8 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Returns the entry that the leader appends for {@code proposal}. A member of 0.4.0 or older does not wait for
-     * expired changes by itself.
+     * Returns the entry that the leader appends for {@code proposal}. A member that is behind may end the round before
+     * it has seen that a change has expired.
      */
     ByteString admit(ByteString proposal) {
         LogEntryProto entry = isRoundAwaited() ? LogEntries.parse(proposal) : null;

@@ -59,7 +59,8 @@ final class Bootstrap {
     }
 
     /**
-     * Stores the response of {@code member}. A response without a history never replaces one with a history, because a member that has lost its log does not prove that the group is gone.
+     * Stores the response of {@code member}. A response without a history never replaces one with a history, because a
+     * member that has lost its log does not prove that the group is gone.
      */
     void add(NodeId member, MemberLog reply) {
         MemberLog before = responses.get(member);
@@ -210,11 +211,11 @@ final class Bootstrap {
 
     private Standing awaitLeader(MemberLog reply) {
         return waiting(
-                        Code.AWAITING_LEADER,
-                        List.of(reply.id()),
-                        "waits until the group of " + reply.id()
-                                + " has a leader, because the log of this node may be lost. Start the"
-                                + " members that are down. If the quorum is permanently lost, " + Hints.RECOVER_MEMBER);
+                Code.AWAITING_LEADER,
+                List.of(reply.id()),
+                "waits until the group of " + reply.id()
+                        + " has a leader, because the log of this node may be lost. Start the"
+                        + " members that are down. If the quorum is permanently lost, " + Hints.RECOVER_MEMBER);
     }
 
     private Problem notAMember(MemberLog reply) {

@@ -39,7 +39,8 @@ import org.jspecify.annotations.Nullable;
  * <p>A peer describes its log in the response to a stale read, which needs no leader. The response is valid for one
  * connection.
  *
- * <p>The RPCs of a silent peer are rejected, because mixed histories cannot be separated again. A peer that responds without a history, such as the state machine of an application, is trusted.
+ * <p>The RPCs of a silent peer are rejected, because mixed histories cannot be separated again. A peer that responds
+ * without a history, such as the state machine of an application, is trusted.
  *
  * <p>Thread-safe. Never blocks.
  */

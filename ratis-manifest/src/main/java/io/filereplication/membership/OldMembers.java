@@ -81,7 +81,8 @@ public final class OldMembers {
     }
 
     public Optional<Problem> problem() {
-        List<NodeId> old = members.get().stream().filter(this::contains).sorted().toList();
+        List<NodeId> old =
+                members.get().stream().filter(this::contains).sorted().toList();
         if (old.isEmpty()) {
             return Optional.empty();
         }

@@ -102,19 +102,20 @@ public final class FileReplicationServer implements AutoCloseable {
      * Without the proof, this method waits until all last known members reply that they lack the group and its
      * directory. The directories of {@code earlier_files} always stay.
      *
-     * <p>If this server has seen the group move away, a last known member counts as silent unless the server at its address confirms that id. A server cannot do so if it lacks the plugin, or if its release is too old.
+     * <p>If this server has seen the group move away, a last known member counts as silent unless the server at its
+     * address confirms that id. A server cannot do so if it lacks the plugin, or if its release is too old.
      *
      * <p><b>A server that has lost its disk must get a new id, or this call can delete the only copy.</b> With its old
      * id and address, that server replies like one that has deleted the group.
      *
-     * <p>This server cannot trace a group that has left it under release 0.6.0 or older, or whose manifest is
-     * inside your state machine. If such a group has moved, first check that its present members have all files.
+     * <p>This server cannot trace a group that has left it under release 0.6.0 or older, or whose manifest is inside
+     * your state machine. If such a group has moved, first check that its present members have all files.
      *
      * @param timeout limits the wait, but neither the requests of one attempt nor the deletion
      * @throws MemberChangeException of the kind {@code INVALID} if the server still has your group or its directory, or
      *     if Ratis's storage directories have neither the log nor the last members of these files, for example because
-     *     a volume is not mounted. Of the kind
-     *     {@code TIMED_OUT} if the files may still need this server. Nothing was deleted
+     *     a volume is not mounted. Of the kind {@code TIMED_OUT} if the files may still need this server. Nothing was
+     *     deleted
      * @throws IOException if the storage root contains the secret or another group, or a file cannot be deleted
      * @throws IllegalStateException before {@link #start()} or after {@link #close()}
      */

@@ -2,13 +2,12 @@ package io.filereplication.plugin;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
-import io.filereplication.NodeId;
-import io.filereplication.fetch.FetchException;
 import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.client.GroupFiles;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.ReadAccess;
+import io.filereplication.fetch.FetchException;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
@@ -144,7 +143,15 @@ final class GroupParts implements AutoCloseable {
         manifest = stateMachine == null ? Objects.requireNonNull(settings.manifest()) : stateMachine.manifest();
         store = openStore();
 
-        raft = new GroupRaft(context, manifest, stateMachine, store, enrollment, beside, this::testHandshake, this::onStandingChecked);
+        raft = new GroupRaft(
+                context,
+                manifest,
+                stateMachine,
+                store,
+                enrollment,
+                beside,
+                this::testHandshake,
+                this::onStandingChecked);
         leadership = new GroupLeadership(context, manifest, raft);
         files = newFiles(pull);
 

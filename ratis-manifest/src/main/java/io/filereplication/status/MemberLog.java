@@ -167,7 +167,7 @@ public record MemberLog(
                     abstains,
                     commits,
                     listeners,
- mayBeTooOld);
+                    mayBeTooOld);
         }
     }
 }

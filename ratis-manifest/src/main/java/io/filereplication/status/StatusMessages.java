@@ -153,27 +153,26 @@ public final class StatusMessages {
                         .setAttempts(failure.attempts())
                         .setReason(failure.reason())));
         NodeStatus.ProcessStatus process = status.process();
-            ProcessProto.Builder sent = message.getProcessBuilder()
-                    .setVersion(process.version())
-                    .setUptimeMillis(process.uptime().toMillis())
-                    .setFreeBytes(process.freeBytes())
-                    .setDiskBytes(process.diskBytes());
-            NodeStatus.Trash trash = process.trash();
-                            sent.getTrashBuilder()
-                        .setFiles(trash.files())
-                        .setBytes(trash.bytes())
-                        .setOldestAgeMillis(trash.oldestAgeMillis())
-                        .setMaxBytes(trash.maxBytes())
-                        .setEarlyFiles(trash.earlyFiles());
-            process.received().forEach((peer, bytes) -> sent.putReceived(peer.value(), bytes));
-            process.transfers()
-                    .forEach(transfer -> sent.addTransfersBuilder()
-                            .setPath(ByteString.copyFrom(transfer.path().toUtf8()))
-                            .setSizeBytes(transfer.sizeBytes())
-                            .setReceivedBytes(transfer.receivedBytes())
-                            .addAllSources(transfer.sources().stream()
-                                    .map(NodeId::value)
-                                    .toList()));
+        ProcessProto.Builder sent = message.getProcessBuilder()
+                .setVersion(process.version())
+                .setUptimeMillis(process.uptime().toMillis())
+                .setFreeBytes(process.freeBytes())
+                .setDiskBytes(process.diskBytes());
+        NodeStatus.Trash trash = process.trash();
+        sent.getTrashBuilder()
+                .setFiles(trash.files())
+                .setBytes(trash.bytes())
+                .setOldestAgeMillis(trash.oldestAgeMillis())
+                .setMaxBytes(trash.maxBytes())
+                .setEarlyFiles(trash.earlyFiles());
+        process.received().forEach((peer, bytes) -> sent.putReceived(peer.value(), bytes));
+        process.transfers()
+                .forEach(transfer -> sent.addTransfersBuilder()
+                        .setPath(ByteString.copyFrom(transfer.path().toUtf8()))
+                        .setSizeBytes(transfer.sizeBytes())
+                        .setReceivedBytes(transfer.receivedBytes())
+                        .addAllSources(
+                                transfer.sources().stream().map(NodeId::value).toList()));
         return message.build().toByteString();
     }
 
@@ -240,9 +239,9 @@ public final class StatusMessages {
     }
 
     private static NodeStatus.ProcessStatus process(ProcessProto message) {
-if (!message.hasTrash()) {
-throw new IllegalArgumentException("its release is too old: upgrade it");
-}
+        if (!message.hasTrash()) {
+            throw new IllegalArgumentException("its release is too old: upgrade it");
+        }
         Map<NodeId, Long> received = new HashMap<>();
         message.getReceivedMap().forEach((peer, bytes) -> received.put(NodeId.of(peer), bytes));
         return new NodeStatus.ProcessStatus(
@@ -281,7 +280,7 @@ throw new IllegalArgumentException("its release is too old: upgrade it");
                 .setHasRequester(log.hasRequester())
                 .setRequesterIndex(log.requesterIndex() + 1)
                 .setAbstains(log.abstains())
-.setWireVersion(log.mayBeTooOld() ? 0 : Protocol.MAX_VERSION);
+                .setWireVersion(log.mayBeTooOld() ? 0 : Protocol.MAX_VERSION);
         log.commits()
                 .forEach(commit -> message.addCommitsBuilder()
                         .setTerm(commit.term())
@@ -312,7 +311,7 @@ throw new IllegalArgumentException("its release is too old: upgrade it");
                 .hasRequester(message.getHasRequester())
                 .requesterIndex(message.getRequesterIndex() - 1)
                 .abstains(message.getAbstains())
-.mayBeTooOld(message.getWireVersion() < Protocol.MIN_VERSION)
+                .mayBeTooOld(message.getWireVersion() < Protocol.MIN_VERSION)
                 .commits(message.getCommitsList().stream()
                         .limit(MemberLog.MAX_COMMITS)
                         .map(commit ->

@@ -1,6 +1,5 @@
 package io.filereplication.plugin;
 
-import org.apache.ratis.conf.Parameters;
 import static io.filereplication.plugin.LocalCluster.addGroup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
@@ -36,6 +35,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.protocol.ClientId;
@@ -313,7 +313,8 @@ class DepartureTest {
     void aServerWithoutThePluginAtTheAddressOfAMemberAllowsNoDeletion() throws Exception {
         Host from = new Host();
         EmbeddedMember stranger = new Host(moveWithoutFilesAndStop(from)).member;
-        cluster.start(stranger.ratisBuilder(stranger.plainProperties(), new Parameters(), any -> new BaseStateMachine()));
+        cluster.start(
+                stranger.ratisBuilder(stranger.plainProperties(), new Parameters(), any -> new BaseStateMachine()));
         from.awaitSetAside();
 
         from.assertDeletionIsRejected(Kind.TIMED_OUT, "lacks the plugin or is too old");

@@ -39,7 +39,8 @@ final class WriteOutlookTest {
                             members,
                             List.of(),
                             List.of(),
-                            statistics, SampleProcess.IDLE,
+                            statistics,
+                            SampleProcess.IDLE,
                             id.equals(IDS.get(1))
                                     ? Stream.of(ofN2)
                                             .map(code -> code.problem(""))

@@ -4,18 +4,17 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Table;
+import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.node.control.Advice;
 import io.filereplication.node.control.Amounts;
+import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
 import io.filereplication.pull.Transfer;
 import io.filereplication.status.GroupOverview;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;
-import io.filereplication.status.StatusMessages;
 import io.filereplication.status.WriteOutlook;
-import io.filereplication.cli.session.RegisteredFiles;
-import io.filereplication.node.control.CommandFailure;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
@@ -113,7 +112,8 @@ public record StatusOutput(
                     .forEach(failure ->
                             lines.add(id + " cannot get " + failure.version().path() + " (" + failure.attempts()
                                     + " attempts): " + failure.reason()));
-            node.process().transfers()
+            node.process()
+                    .transfers()
                     .forEach(transfer -> lines.add(id + " receives " + transfer.path() + " from "
                             + String.join(", ", sources(transfer)) + ": " + Amounts.size(transfer.receivedBytes())
                             + " of "
@@ -217,10 +217,10 @@ public record StatusOutput(
     }
 
     public static Json json(NodeStatus.Trash trash) {
-return Json.of("files", trash.files())
-                        .put("size_bytes", trash.bytes())
-                        .put("oldest_age_ms", trash.oldestAgeMillis())
-                        .put("max_bytes", trash.maxBytes())
-                        .put("early_files", trash.earlyFiles());
+        return Json.of("files", trash.files())
+                .put("size_bytes", trash.bytes())
+                .put("oldest_age_ms", trash.oldestAgeMillis())
+                .put("max_bytes", trash.maxBytes())
+                .put("early_files", trash.earlyFiles());
     }
 }

@@ -91,7 +91,9 @@ public record RegisteredFiles(ControlClient client, Streams streams) implements 
             return StatusMessages.decodeNode(reply.getStatus());
         } catch (IllegalArgumentException e) {
             throw ExitCode.USAGE.because(
-                    "The release of " + reply.getId() + " is too old for this command. Nothing was done: upgrade that node, or use the command line of its release", e);
+                    "The release of " + reply.getId()
+                            + " is too old for this command. Nothing was done: upgrade that node, or use the command line of its release",
+                    e);
         }
     }
 

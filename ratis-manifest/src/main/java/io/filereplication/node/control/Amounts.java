@@ -2,7 +2,6 @@ package io.filereplication.node.control;
 
 import io.filereplication.status.NodeStatus;
 import java.util.Locale;
-import org.jspecify.annotations.Nullable;
 
 /** Formats sizes and durations for people. */
 public final class Amounts {

@@ -131,8 +131,8 @@ final class GroupWatch {
         now.nodes().forEach((id, node) -> {
             NodeStatus then = before.nodes().get(id);
             if (then != null) {
-ProcessStatus from = then.process();
-ProcessStatus to = node.process();
+                ProcessStatus from = then.process();
+                ProcessStatus to = node.process();
                 // Negative after a restart of the member.
                 long millis = to.uptime().minus(from.uptime()).toMillis();
                 Map<NodeId, Long> senders = new TreeMap<>();

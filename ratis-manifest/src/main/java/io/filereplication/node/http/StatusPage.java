@@ -16,7 +16,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Optional;
 import java.util.stream.Collectors;
 
 /**
@@ -235,9 +234,11 @@ record StatusPage(
                 String.format(Locale.ROOT, "%,d (%s)", node.files(), Amounts.size(node.bytes())),
                 missing == 0 ? "none" : String.format(Locale.ROOT, "%,d (%s)", missing, missingSize(node)),
                 Amounts.trash(node.trash()),
-process.diskBytes() > 0 ? Amounts.size(process.freeBytes()) + " of " + Amounts.size(process.diskBytes()) : UNKNOWN,
-process.version().isEmpty() ? UNKNOWN : process.version(),
-duration(process.uptime()));
+                process.diskBytes() > 0
+                        ? Amounts.size(process.freeBytes()) + " of " + Amounts.size(process.diskBytes())
+                        : UNKNOWN,
+                process.version().isEmpty() ? UNKNOWN : process.version(),
+                duration(process.uptime()));
     }
 
     /** Cells that are not given are unknown. */

@@ -65,7 +65,9 @@ final class OldNodeTest {
                 for (ByteString request = channel.receive(); request != null; request = channel.receive()) {
                     requests.add(RequestProto.parseFrom(request).getCommandCase());
                     channel.send(ReplyProto.newBuilder().setMember(STATUS).build());
-                    channel.send(ReplyProto.newBuilder().setDone(DoneProto.getDefaultInstance()).build());
+                    channel.send(ReplyProto.newBuilder()
+                            .setDone(DoneProto.getDefaultInstance())
+                            .build());
                 }
             } catch (ClosedChannelException e) {
                 return requests;
