@@ -18,6 +18,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.UnaryOperator;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.ClientId;
@@ -78,22 +79,73 @@ class ProgressIT {
 
     /** Makes the thread that writes the log wait before each flush, until the result is closed. */
     private static AutoCloseable hangLog(RaftServer.Division division) throws Exception {
+        CompletableFuture<Void> repaired = new CompletableFuture<>();
+        beforeEachFlush(division, repaired::join);
+        return () -> repaired.complete(null);
+    }
+
+    /** Each flush of the member's log takes 1.5 s while {@code isSlow}. */
+    private void throttleLog(Member member, BooleanSupplier isSlow) throws Exception {
+        beforeEachFlush(member.division(cluster.id()), () -> {
+            if (isSlow.getAsBoolean()) {
+                new CompletableFuture<>()
+                        .completeOnTimeout(null, 1_500, TimeUnit.MILLISECONDS)
+                        .join();
+            }
+        });
+    }
+
+    private static void beforeEachFlush(RaftServer.Division division, Runnable delay) throws Exception {
         Field ofLog = division.getRaftLog().getClass().getDeclaredField("fileLogWorker");
         ofLog.setAccessible(true);
         Object worker = ofLog.get(division.getRaftLog());
         Field machine = worker.getClass().getDeclaredField("stateMachine");
         machine.setAccessible(true);
-        CompletableFuture<Void> repaired = new CompletableFuture<>();
         machine.set(
                 worker,
                 Proxy.newProxyInstance(
                         StateMachine.class.getClassLoader(),
                         new Class<?>[] {StateMachine.class},
                         (proxy, method, arguments) -> {
-                            repaired.join();
+                            delay.run();
                             return method.invoke(division.getStateMachine(), arguments);
                         }));
-        return () -> repaired.complete(null);
+    }
+
+    @Test
+    void aSlowLeaderHandsOverOnlyOnceIfTheLoadFollowsTheLeader() throws Exception {
+        start(peer -> peer);
+        Member first = cluster.leader();
+        for (Member member : cluster.members()) {
+            throttleLog(member, () -> member.leads(cluster.id()));
+        }
+
+        cluster.await("the slow leader hands over", () -> {
+            put(first, "before");
+            return !first.leads(cluster.id());
+        });
+
+        assertLeaderStaysUnderLoad();
+    }
+
+    @Test
+    void theLeaderOfThreeEquallySlowDisksStays() throws Exception {
+        start(peer -> peer);
+        for (Member member : cluster.members()) {
+            throttleLog(member, () -> true);
+        }
+
+        assertLeaderStaysUnderLoad();
+    }
+
+    /** These puts take at least twice as long as a slow leader needs to hand over. */
+    private void assertLeaderStaysUnderLoad() throws Exception {
+        put(cluster.member(1), "first");
+        long term = status(cluster.member(1)).term();
+        for (int i = 0; i < 15; i++) {
+            put(cluster.member(i % 3 + 1), "file" + i);
+        }
+        assertThat(status(cluster.member(1)).term()).isEqualTo(term);
     }
 
     @Test

@@ -5,6 +5,7 @@ import io.filereplication.Problem;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.GroupKind;
+import io.filereplication.membership.LogPace;
 import io.filereplication.membership.Participation;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Reachability;
@@ -20,7 +21,9 @@ import io.filereplication.stream.PortProbes;
 import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.CommitNoticeFix;
 import io.filereplication.workaround.StaleConnectionFix;
+import io.filereplication.workaround.StalledAdditionFix;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -31,6 +34,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.ServerRpcProto;
@@ -73,6 +77,7 @@ final class GroupLeadership implements Succession.Raft {
     private static final Duration LISTENER_HEARD_FOR = Duration.ofSeconds(15);
 
     final Reachability reachability;
+    final StalledAdditionFix additions;
     private final GroupContext context;
     private final Manifest manifest;
     private final RaftMembership members;
@@ -82,6 +87,7 @@ final class GroupLeadership implements Succession.Raft {
     private final PortProbes portProbes;
     private final StaleConnectionFix staleConnections;
     private final Succession succession;
+    private final LogPace pace = new LogPace();
     private final RaftHealth ratis;
     private final Supplier<Duration> writerWait;
     /** Closing the group does not wait for this thread. */
@@ -115,6 +121,7 @@ final class GroupLeadership implements Succession.Raft {
                 this::connect,
                 () -> !isStopping && health.isFit() && raft.isVoting(),
                 () -> !isStopping && isFitForElection() && raft.mayVote());
+        additions = new StalledAdditionFix(context.kind().isFileGroup());
         probedNanos = context.scheduler().nanoTime();
         writerWait = raft.writer::stalledFor;
         succession = new Succession(reachability, this, context.newLog());
@@ -197,6 +204,17 @@ final class GroupLeadership implements Succession.Raft {
                 (id, isStalled) -> staleConnections.test(division, RaftIds.peerId(id), isStalled));
     }
 
+    /** Takes the end of the log from the followers' positions, because the log has a lock that a disk can hold. */
+    private void watchPace(RaftServer.Division division) {
+        long[] next = division.getInfo().getFollowerNextIndices();
+        Map<NodeId, Long> followers = followers(division);
+        pace.update(
+                next == null ? -1 : Arrays.stream(next).max().orElse(0) - 1,
+                division.getRaftLog().getFlushIndex(),
+                members.voters().stream()
+                        .collect(Collectors.toMap(voter -> voter, voter -> followers.getOrDefault(voter, SILENT))));
+    }
+
     /**
      * Keeps the addresses of all members at hand, because the name server may be down when they are needed. This node
      * counts too, because it may have got the former address of another member, and have connected to itself.
@@ -249,8 +267,10 @@ final class GroupLeadership implements Succession.Raft {
             logNewLeader(division);
             watchNames(division);
             watchConnections(division);
+            additions.apply(division, context.scheduler()::executeSoon);
             if (context.kind().isFileGroup()) {
                 reachability.probeEntries();
+                watchPace(division);
             }
         }
         participation.abstainFromVotes(isLogStuck() || isTermUnstored() || reachability.isUnableToReplicate());
@@ -317,6 +337,11 @@ final class GroupLeadership implements Succession.Raft {
             return Optional.of(Reason.ENTRIES_BLOCKED);
         }
         return isLogStuck() ? Optional.of(Reason.LOG_HANGS) : Optional.empty();
+    }
+
+    @Override
+    public Set<NodeId> fasterVoters() {
+        return pace.fasterVoters();
     }
 
     @Override

@@ -21,6 +21,7 @@ import org.jspecify.annotations.Nullable;
  * @param dataBlocked the same for the data port
  * @param entriesBlocked the members that get its small messages, but not its log entries
  * @param sites the site of each voter by its id, or "" if the member does not know it. Empty if the member has no site
+ * @param slowLogPauseSeconds the rest of the pause after the member has handed over for its slow disk, or 0
  */
 public record ReachReport(
         NodeId id,
@@ -31,7 +32,8 @@ public record ReachReport(
         Set<NodeId> raftBlocked,
         Set<NodeId> dataBlocked,
         Set<NodeId> entriesBlocked,
-        Map<String, String> sites) {
+        Map<String, String> sites,
+        int slowLogPauseSeconds) {
     /** The request for a report. */
     public static final ByteString REQUEST =
             StatusMessages.newRequest().setReach(true).build().toByteString();
@@ -56,7 +58,7 @@ public record ReachReport(
                         .setMayLead(mayLead)
                         .setElectable(isElectable)
                         .setLinks(links)
-                        .putAllSites(sites)
+                        .putAllSites(sites).setSlowLogPauseSeconds(slowLogPauseSeconds)
                         .addAllReached(names(reached))
                         .addAllRaftBlocked(names(raftBlocked))
                         .addAllDataBlocked(names(dataBlocked))
@@ -81,7 +83,7 @@ public record ReachReport(
                             StatusMessages.nodeIds(message.getRaftBlockedList()),
                             StatusMessages.nodeIds(message.getDataBlockedList()),
                             StatusMessages.nodeIds(message.getEntriesBlockedList()),
-                            message.getSitesMap());
+                            message.getSitesMap(), message.getSlowLogPauseSeconds());
         } catch (InvalidProtocolBufferException | IllegalArgumentException e) {
             return null;
         }

@@ -20,8 +20,10 @@ import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.exceptions.RaftException;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.leader.LeaderState;
 import org.apache.ratis.server.leader.LogAppender;
 import org.apache.ratis.server.raftlog.RaftLogIndex;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
@@ -168,6 +170,16 @@ public final class PrivateAccess {
             method("LeaderStateImpl", "inStagingState", boolean.class),
             method("LeaderStateImpl", "stopAndRemoveSenders", void.class, Predicate.class));
 
+    static final PrivateAccess STALLED_ADDITION = onLeader(
+            "a node that cannot catch up, for example with a higher term, blocks all changes of members",
+            "stop that node then",
+            field("server.leader.LogAppenderBase", "leaderState", LeaderState.class),
+            field("LeaderStateImpl", "stagingState", Object.class),
+            field("LeaderStateImpl", "pendingRequests", Object.class),
+            method("LeaderStateImpl", "submitStepDownEvent", void.class, long.class, LeaderState.StepDownReason.class),
+            method("LeaderStateImpl", "stopAndRemoveSenders", void.class, Predicate.class),
+            method("PendingRequests", "failSetConfiguration", void.class, RaftException.class));
+
     static final PrivateAccess SERVER_LIFE_CYCLE = new PrivateAccess(
             "a server that was closed without a successful start leaves threads behind",
             "end the process then",
@@ -218,6 +230,7 @@ public final class PrivateAccess {
             GROUP_START,
             VOTER_START,
             REMOVED_FOLLOWER,
+            STALLED_ADDITION,
             COMMIT_NOTICE,
             QUORUM_LIMITS,
             CLIENT_CHANNEL,
@@ -394,7 +407,7 @@ public final class PrivateAccess {
     }
 
     /** Writes the field that was declared with this name. */
-    void set(Object owner, String name, Object value) throws ReflectiveOperationException {
+    void set(Object owner, String name, @Nullable Object value) throws ReflectiveOperationException {
         ((Field) Objects.requireNonNull(members.get(name), name)).set(owner, value);
     }
 

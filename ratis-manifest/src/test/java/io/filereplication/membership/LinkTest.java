@@ -134,7 +134,7 @@ final class LinkTest {
     private static ReachReport report(List<Fact> facts) {
         Set<NodeId> raftBlocked = facts.contains(Fact.INBOUND) ? Set.of(SELF) : Set.of();
         Set<NodeId> reached = raftBlocked.isEmpty() && !facts.contains(Fact.UNDECIDED) ? Set.of(SELF) : Set.of();
-        return new ReachReport(MEMBER, true, true, 1, reached, raftBlocked, Set.of(), Set.of(), Map.of());
+        return new ReachReport(MEMBER, true, true, 1, reached, raftBlocked, Set.of(), Set.of(), Map.of(), 0);
     }
 
     private static Backlog backlog(List<Fact> facts) {

@@ -47,11 +47,11 @@ final class ProblemCodesTest {
             "status/RaftHealth",
             "view/ViewFollowers",
             "workaround/InstallSettingMismatch",
-            "workaround/PrivateAccess");
+            "workaround/PrivateAccess",
+            "workaround/StalledAdditionFix");
 
     private static final Map<Code, String> NOT_IN_OWN_STATUS = Map.of(
             Code.MEMBER_SILENT, "the caller of the status derives it from a missing reply",
-            Code.MEMBER_BEHIND, "the caller of the status derives it from the indexes of all members",
             Code.COPIES_MISSING, "it is the reason why a change of members fails",
             Code.RECOVERY_INTERRUPTED, "it is the reason why a start fails");
 
