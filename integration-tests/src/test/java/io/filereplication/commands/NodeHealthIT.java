@@ -67,7 +67,9 @@ class NodeHealthIT {
             arguments.addAll(List.of("--peer", commands.peer(member)));
         }
         // After the pause in the test, Ratis closes only the server of n3.
-        arguments.addAll(List.of("-D", "raft.server.close.threshold=" + (id.equals("n3") ? "5s" : "1h")));
+        if (id.equals("n3")) {
+            arguments.addAll(List.of("-D", "raft.server.close.threshold=5s"));
+        }
         List<String> command = commands.command(arguments);
         // A limit on the size of the node's files does not apply to a pipe, so its last message is never cut off.
         command.addAll(0, List.of("bash", "-c", "exec \"$@\" > >(cat) 2>&1", "bash"));

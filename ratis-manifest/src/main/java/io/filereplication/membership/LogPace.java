@@ -7,9 +7,9 @@ import java.util.stream.Collectors;
 
 /**
  * Finds out if the commits wait for the disk of this leader, because Ratis commits nothing beyond the leader's own
- * flush. The leader is <em>late</em> in a round if one flush has lasted since the round before. It is slow if that keeps
- * happening while a quorum of the others writes each entry within a round. It is not enough that the followers are
- * ahead, because equally slow disks overtake each other all the time.
+ * flush. The leader is <em>late</em> in a round if one flush has lasted since the round before. It is slow if that
+ * keeps happening while a quorum of the others writes each entry within a round. It is not enough that the followers
+ * are ahead, because equally slow disks overtake each other all the time.
  *
  * <p>Not thread-safe.
  */
@@ -37,7 +37,7 @@ public final class LogPace {
      */
     public void update(long sent, long flushed, Map<NodeId, Long> written) {
         Set<NodeId> punctual = written.keySet().stream()
-                .filter(voter -> written.get(voter) >= Math.max(0, due))
+                .filter(voter -> written.getOrDefault(voter, -1L) >= Math.max(0, due))
                 .collect(Collectors.toSet());
         boolean isLate = flushed < due && flushed == lastFlushed;
         lastFlushed = flushed;

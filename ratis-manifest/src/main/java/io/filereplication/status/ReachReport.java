@@ -58,7 +58,8 @@ public record ReachReport(
                         .setMayLead(mayLead)
                         .setElectable(isElectable)
                         .setLinks(links)
-                        .putAllSites(sites).setSlowLogPauseSeconds(slowLogPauseSeconds)
+                        .putAllSites(sites)
+                        .setSlowLogPauseSeconds(slowLogPauseSeconds)
                         .addAllReached(names(reached))
                         .addAllRaftBlocked(names(raftBlocked))
                         .addAllDataBlocked(names(dataBlocked))
@@ -83,7 +84,8 @@ public record ReachReport(
                             StatusMessages.nodeIds(message.getRaftBlockedList()),
                             StatusMessages.nodeIds(message.getDataBlockedList()),
                             StatusMessages.nodeIds(message.getEntriesBlockedList()),
-                            message.getSitesMap(), message.getSlowLogPauseSeconds());
+                            message.getSitesMap(),
+                            message.getSlowLogPauseSeconds());
         } catch (InvalidProtocolBufferException | IllegalArgumentException e) {
             return null;
         }

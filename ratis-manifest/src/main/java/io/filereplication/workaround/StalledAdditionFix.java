@@ -72,7 +72,8 @@ public final class StalledAdditionFix {
     public void apply(RaftServer.Division division, Executor worker) {
         additions
                 .entrySet()
-                .removeIf(each -> isMember(division, each.getKey()) || ++each.getValue().unseenSeconds > MEMORY_SECONDS);
+                .removeIf(
+                        each -> isMember(division, each.getKey()) || ++each.getValue().unseenSeconds > MEMORY_SECONDS);
         PrivateAccess.STALLED_ADDITION.use(division, ratis -> {
             Object leader = ratis.leaderState(division);
             if (leader == null || ratis.call(leader, "stagingState") == null) {

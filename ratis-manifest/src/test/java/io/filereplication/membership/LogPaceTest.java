@@ -20,7 +20,8 @@ final class LogPaceTest {
 
     private final LogPace pace = new LogPace();
     private final Random random = new Random(1);
-    private final Disk[] disks = IntStream.range(0, 5).mapToObj(any -> new Disk()).toArray(Disk[]::new);
+    private final Disk[] disks =
+            IntStream.range(0, 5).mapToObj(any -> new Disk()).toArray(Disk[]::new);
     private long appended;
 
     /** Writes all entries that wait with one fsync, whose time varies by a fifth. */

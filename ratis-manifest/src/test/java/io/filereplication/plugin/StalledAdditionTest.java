@@ -96,7 +96,8 @@ class StalledAdditionTest {
         cluster.put(leader.group(), "earlier");
         long term = leader.group().members().here().term();
         CompletableFuture<Boolean> disk = new CompletableFuture<Boolean>().completeOnTimeout(true, 5, TimeUnit.MINUTES);
-        CodeInjectionForTesting.put(LOG_WRITER, (self, other, arguments) -> n2.id().equals(self) && disk.join());
+        CodeInjectionForTesting.put(
+                LOG_WRITER, (self, other, arguments) -> n2.id().equals(self) && disk.join());
         try {
             cluster.start(n2.nodeBuilder(cluster.group()));
             cluster.start(n3.nodeBuilder(cluster.group()));
