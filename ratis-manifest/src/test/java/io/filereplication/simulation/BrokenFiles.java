@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.BiFunction;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -290,7 +291,7 @@ final class BrokenFiles {
     static Variant neverCollects() {
         return files((files, node) -> new ForwardingFiles(files) {
             @Override
-            public void collect() {}
+            public void collect(Predicate<String> isRequested) {}
         });
     }
 

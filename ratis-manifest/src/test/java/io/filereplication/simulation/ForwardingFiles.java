@@ -24,6 +24,7 @@ import java.util.UUID;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -288,8 +289,8 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public void collect() throws StorageException {
-        files.collect();
+    public void collect(Predicate<String> isRequested) throws StorageException {
+        files.collect(isRequested);
     }
 
     @Override

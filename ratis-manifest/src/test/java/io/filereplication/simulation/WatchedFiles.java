@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /** The local files as the puller uses them, with a note in the task of which paths it is about. */
@@ -138,8 +139,8 @@ final class WatchedFiles extends ForwardingFiles {
     }
 
     @Override
-    public void collect() throws StorageException {
+    public void collect(Predicate<String> isRequested) throws StorageException {
         about(List.of());
-        super.collect();
+        super.collect(isRequested);
     }
 }

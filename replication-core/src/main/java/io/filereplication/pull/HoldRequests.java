@@ -177,6 +177,9 @@ final class HoldRequests {
                 item.response = owner.call(() -> pulls.prefetches.onOffered(item.entry, item.file.sizeBytes()));
             }
         }
+        items.stream()
+                .filter(this::awaitsRegistration)
+                .forEach(item -> parts.requested().add(item.entry));
         declineToRelayExcluded(items);
         // The current round is unknown until this process's writer session is open.
         List<Item> verified =
@@ -206,8 +209,14 @@ final class HoldRequests {
                 .toList();
     }
 
+    private boolean awaitsRegistration(Item item) {
+        FileEntry present = parts.manifest().get(item.entry.path());
+        return item.isOpen() && (present == null || !present.hasContentOf(item.entry));
+    }
+
     /** Makes the next put of this file hash it again. On the owner. */
     void onRegistered(FileEntry entry) {
+        parts.requested().remove(entry);
         waits.remove(new Put(entry, entry.createdAt()));
         waits.remove(new Put(entry, Instant.EPOCH));
     }

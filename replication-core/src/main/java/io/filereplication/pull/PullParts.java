@@ -26,6 +26,7 @@ record PullParts(
         Selection selection,
         PendingChanges changes,
         Pins pins,
+        RequestedFiles requested,
         LocalWaiters waiters) {
     long nanoTime() {
         return scheduler.nanoTime();

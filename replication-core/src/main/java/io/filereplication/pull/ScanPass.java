@@ -116,7 +116,7 @@ final class ScanPass {
             case COMPARING_ENTRIES -> compareEntries();
             case FINDING_REMOVALS -> findRemovals();
             case COLLECTING -> {
-                files.collect();
+                files.collect(parts.requested()::contains);
                 enter(Phase.FINDING_MISSING);
                 yield new Nothing();
             }

@@ -56,7 +56,7 @@ import org.slf4j.LoggerFactory;
  * or can never be applied.
  *
  * <p>The puts of a large change may wait many rounds for their commit. The collector therefore leaves the files of
- * unregistered puts alone until a scan runs or space is needed.
+ * unregistered puts alone until space is needed, or a scan finds that their writer no longer requests them.
  *
  * <p>Thread-safe. One collection runs at a time. If files wait for the end of a round, the collector requests it, and
  * then runs again.
@@ -273,13 +273,14 @@ final class Collector {
     // Running a collection. A file that cannot be deleted is retried in the next collection.
 
     /**
-     * Runs the full collection that is part of a scan. It also deletes the files of puts that were never registered,
-     * and stored digests whose file is gone.
+     * Runs the full collection that is part of a scan. It also deletes the files of puts that have ended without a
+     * registration, and stored digests whose file is gone.
      */
-    void collect() throws StorageException {
-        var unused = collect(() -> {
+    void collect(Predicate<String> isRequested) throws StorageException {
+        var unused = collectAfter(() -> {
             abandoned.clear();
-            abandonPuts(file -> true);
+            abandonPuts(file -> !isRequested.test(file.name()));
+            deleteIdlePartials(isRequested);
             digests.retainOnly(this::hasContent);
         });
     }
@@ -292,7 +293,7 @@ final class Collector {
      * @return the unneeded files that wait for the end of their round
      */
     List<Kept> collectForSpace() throws StorageException {
-        return collect(this::abandonOnce);
+        return collectAfter(this::abandonOnce);
     }
 
     private void abandonOnce() throws StorageException {
@@ -300,14 +301,15 @@ final class Collector {
             abandoned.clear();
         }
         abandonPuts(file -> abandoned.add(file.name()));
+        deleteIdlePartials(name -> false);
     }
 
     /** Runs an ordinary collection. Returns the unneeded files that must stay until the round of their promise ends. */
     List<Kept> collectNow() throws StorageException {
-        return collect(() -> {});
+        return collectAfter(() -> {});
     }
 
-    private List<Kept> collect(StoreParts.Action<StorageException> preparation) throws StorageException {
+    private List<Kept> collectAfter(StoreParts.Action<StorageException> preparation) throws StorageException {
         collecting.lock();
         try {
             isQueued.set(false);
@@ -364,18 +366,19 @@ final class Collector {
         return unneeded;
     }
 
-    /**
-     * Makes the selected files of unregistered puts eligible for collection, and deletes the idle partial files that no
-     * registered file needs.
-     */
-    private void abandonPuts(Predicate<Kept> isSelected) throws StorageException {
+    /** Makes the selected files of unregistered puts eligible for collection. */
+    private void abandonPuts(Predicate<Kept> isSelected) {
         kept.all()
                 .filter(file -> file.expectsPut() && isSelected.test(file))
                 .forEach(file -> kept.update(file.name(), Kept::abandoned));
+    }
+
+    /** Deletes the idle partial files that no registered file needs. */
+    private void deleteIdlePartials(Predicate<String> isSpared) throws StorageException {
         List<String> idle = idlePartials();
         Set<String> missing = idle.isEmpty() ? Set.of() : missing();
         for (String partial : idle) {
-            if (!missing.contains(partial) && partials.begin(partial)) {
+            if (!missing.contains(partial) && !isSpared.test(partial) && partials.begin(partial)) {
                 try {
                     disk.delete(Names.inPartial(partial));
                 } catch (StorageException e) {
@@ -528,6 +531,7 @@ final class Collector {
         try {
             if (isAllowed()) {
                 abandonPuts(mayBeSelected);
+                deleteIdlePartials(name -> false);
                 unlisted = unneeded().stream()
                         .filter(file -> mayBeSelected.test(file) && !file.isRemoved() && !isSecondName(file))
                         .toList();

@@ -12,6 +12,7 @@ import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -318,6 +319,14 @@ public interface PullStore extends StoreQueries, FileSource {
     /**
      * Deletes the files that no log entry can need any more, or moves them to the trash. Enforces the limits of the
      * trash.
+     *
+     * @param isRequested selects, by their {@linkplain io.filereplication.disk.Names#of names}, the kept and partial
+     *     files of puts that are still running. Those files stay
      */
-    void collect() throws StorageException;
+    void collect(Predicate<String> isRequested) throws StorageException;
+
+    /** Like {@link #collect(Predicate)}, if no put is running. */
+    default void collect() throws StorageException {
+        collect(name -> false);
+    }
 }

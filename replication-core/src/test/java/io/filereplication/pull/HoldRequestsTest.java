@@ -12,7 +12,9 @@ import io.filereplication.HoldAnswer;
 import io.filereplication.HoldAnswer.State;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.fetch.FetchException;
+import io.filereplication.fetch.WriteQuorum;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -23,6 +25,8 @@ import org.junit.jupiter.api.Test;
 class HoldRequestsTest {
     private static final byte[] SMALL = content("rows");
     private static final byte[] LARGE = new byte[3 << 20];
+
+    private static final Instant PUT_AT = Instant.ofEpochSecond(1);
 
     private final OneNode node = new OneNode().started();
 
@@ -75,6 +79,50 @@ class HoldRequestsTest {
         node.files.files().collect();
         node.fetcher.lose(A, SMALL);
         assertThat(hold(SMALL).state()).isEqualTo(State.BUSY);
+    }
+
+    private void scanAndEndRounds() {
+        node.puller.runCatchUp();
+        node.advance(WriteQuorum.REMINDER_INTERVAL);
+    }
+
+    @Test
+    void aScanSparesAHeldFileForAsLongAsItsPutRepeatsTheRequest() {
+        FileToHold put =
+                new FileToHold(PATH, FakeManifest.digest(SMALL), SMALL.length, Attributes.NONE, false, false, PUT_AT);
+        node.fetcher.has(A, SMALL);
+        node.puller.hold(A, List.of(put));
+        node.files.hook = method -> assertThat(method).isNotEqualTo("hashAndPromise");
+
+        for (int i = 0; i < 10; i++) {
+            node.manifest.round(node.manifest.round() + 1);
+            scanAndEndRounds();
+            assertThat(node.files.disk.ownNames("kept")).hasSize(1);
+            assertThat(node.puller.hold(A, List.of(put.withTrust(true))))
+                    .containsExactly(HoldAnswer.held(node.manifest.round(), SMALL.length));
+        }
+        assertThat(node.fetcher.asked).hasSize(1);
+
+        node.advance(Duration.ofMinutes(1));
+        scanAndEndRounds();
+        assertThat(node.files.disk.ownNames("kept")).isEmpty();
+    }
+
+    @Test
+    void aScanSparesThePartialFileOfAPutBetweenTwoAttempts() {
+        node.fetcher.has(A, LARGE);
+        node.fetcher.once(
+                A,
+                node.fetcher.breaksAfter(
+                        A, 2 << 20, () -> new FetchException(FetchException.Kind.UNREACHABLE, "reset")));
+        hold(LARGE);
+        node.run();
+
+        scanAndEndRounds();
+        hold(LARGE);
+        node.run();
+
+        assertThat(node.fetcher.asked).extracting(ScriptedFetcher.Asked::offset).containsExactly(0L, 2L << 20);
     }
 
     @Test
