@@ -129,9 +129,12 @@ public interface FileChange extends AutoCloseable {
      * and rejected if its size, inode or modification time changes meanwhile. Never change its bytes in place, either
      * during this call or afterwards.
      *
-     * <p>If you rename a new version over a registered file, call this method within ten seconds. After that, a repair
-     * may move your file to {@code .filereplication/kept/} and restore the old version, which this method would then
-     * register again. With several large files, rename each one just before its call.
+     * <p>If you rename a new version over a registered file, a repair waits ten seconds for this call. With several
+     * large files, rename each one just before its call.
+     *
+     * @throws StorageException with {@link StorageException.Kind#CHANGED} if the file changes meanwhile, or if this
+     *     node has replaced it with the registered version. The message then names your file in
+     *     {@code .filereplication/kept/}
      */
     FileChange register(FilePath path, Attributes attributes) throws StorageException, InterruptedException;
 

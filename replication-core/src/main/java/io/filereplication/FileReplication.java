@@ -42,8 +42,11 @@ import org.jspecify.annotations.Nullable;
  *       object. A callback can wait for a chain of any length that it has started, if its stages do not block.
  * </ol>
  *
- * <p><b>Order:</b> asynchronous writes can overtake each other, even those of one thread to one path. If their order
- * matters, wait for one future before you begin the next write.
+ * <p><b>Order:</b> the writes of a path take effect in the order of their calls. {@link #putAsync},
+ * {@link #registerAsync}, {@link #deleteAsync} and {@link FileChange#commitAsync} take their place at that call, for
+ * all their written paths at once. Later writes of these paths through this object, also blocking ones, enter the log
+ * only after the log has decided the earlier ones, or they have failed. Their bytes travel meanwhile. Blocking calls,
+ * open changes, trees and S3 requests delay no other write.
  *
  * <p><b>Threads:</b> thread-safe. A {@link ManifestListener} must not call a blocking method, because it would
  * deadlock: such a call throws {@link IllegalStateException}. A group runs 256 callbacks at once, and has a reserve of
@@ -92,8 +95,13 @@ public interface FileReplication {
             throws IOException, StorageException, InterruptedException;
 
     /**
-     * Like {@link #put(FilePath, Path, Attributes)}, but runs on a worker. The source must stay in place, unchanged,
-     * until the future completes.
+     * Like {@link #put(FilePath, Path, Attributes)}, but copies the source on a worker. The put stores the file that
+     * {@code source} names at this call. If that file is replaced, changed or deleted before the worker has read it,
+     * the put fails with {@link StorageException.Kind#CHANGED}. To use the name again at once, call
+     * {@link FileChange#put} and {@link FileChange#commitAsync} instead.
+     *
+     * <p>The calling thread stats the source, and reads it once if it has at most 32 MiB and was written in the last
+     * two seconds.
      */
     CompletableFuture<FileEntry> putAsync(FilePath path, Path source, Attributes attributes);
 
@@ -115,8 +123,8 @@ public interface FileReplication {
      * Commits and closes a change that was made from reads without {@link #awaitCurrent}, if {@code condition} is true
      * on the current manifest. This is faster than waiting before those reads, because the round trip runs beside the
      * replication of the bytes. Blocks like {@link FileChange#commitAsync}. This is no fence, because a change that is
-     * committed after the check goes unnoticed: only {@link FileChange#expect} is atomic. A later change of the same
-     * caller can overtake this one, unless the caller waits for the result.
+     * committed after the check goes unnoticed: only {@link FileChange#expect} is atomic. Like a blocking call, it
+     * delays no later write.
      *
      * @param condition called at most once, on a thread of the plugin. It may read the manifest, and must not block
      * @return fails with a {@link ChangeRefusedException}: {@code CONFLICT} if the condition is false, {@code NOT_SENT}

@@ -21,7 +21,9 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -29,7 +31,6 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
-import java.util.function.BiFunction;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -38,7 +39,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The files of a node that may replace its Ratis server to join its group. Passes each call to the present server, and
- * repeats a call that the replacement has failed.
+ * repeats the calls that the replacement has failed, the asynchronous ones in their order.
  *
  * <p>A node replaces only a server that has never taken part in the group. Such a server has sent no change and made no
  * view, so repeating a call is safe. A {@link FileChange} and a channel cannot be read twice: their commits fail with
@@ -51,6 +52,9 @@ public final class JoiningFiles implements FileReplication {
     private static final Duration NO_TIMEOUT = ChronoUnit.FOREVER.getDuration();
 
     private final Set<Followed> followed = ConcurrentHashMap.newKeySet();
+    /** The asynchronous calls that may be repeated, in their order, and their servers. Guarded by this object. */
+    private final Map<Repeatable<?>, Target> unfinished = new LinkedHashMap<>();
+
     private volatile Target current;
 
     /** The files of one server. */
@@ -75,6 +79,12 @@ public final class JoiningFiles implements FileReplication {
         T on(FileReplication files, Duration left) throws A, B, StorageException;
     }
 
+    /** The same for an asynchronous call. */
+    @FunctionalInterface
+    private interface AsyncCall<T> {
+        CompletableFuture<T> on(LocalFileReplication files, Duration left);
+    }
+
     public JoiningFiles(LocalFileReplication first) {
         current = new Target(first);
     }
@@ -91,12 +101,29 @@ public final class JoiningFiles implements FileReplication {
         if (next == null) {
             former.files.setHasSuccessor(false);
         }
-        current = new Target(Objects.requireNonNullElse(next, former.files));
+        Target following = new Target(Objects.requireNonNullElse(next, former.files));
         try {
+            for (List<Repeatable<?>> calls = moveTo(following); !calls.isEmpty(); calls = moveTo(following)) {
+                calls.forEach(call -> call.repeat(following));
+            }
             followed.forEach(Followed::move);
         } finally {
+            current = following;
             former.resumed.complete(null);
         }
+    }
+
+    /**
+     * Returns the calls that {@code next} has yet to get, in their order. If there are none, it becomes the present
+     * server, so no new write can overtake a repeated one.
+     */
+    private synchronized List<Repeatable<?>> moveTo(Target next) {
+        List<Repeatable<?>> calls = new ArrayList<>(unfinished.keySet());
+        calls.removeIf(call -> next.equals(unfinished.put(call, next)));
+        if (calls.isEmpty()) {
+            current = next;
+        }
+        return calls;
     }
 
     private <T, A extends Exception, B extends Exception> T call(Duration timeout, Call<T, A, B> call)
@@ -129,46 +156,67 @@ public final class JoiningFiles implements FileReplication {
         return current.files;
     }
 
-    private <T> CompletableFuture<T> callAsync(
-            Duration timeout, BiFunction<FileReplication, Duration, CompletableFuture<T>> call) {
-        Target target = current;
-        CompletableFuture<T> first = call.apply(target.files, timeout);
-        if (target.files.hasTakenPart()) {
-            return first;
+    private <T> CompletableFuture<T> callAsync(Duration timeout, AsyncCall<T> call) {
+        while (true) {
+            Target target = current;
+            CompletableFuture<T> first = call.on(target.files, timeout);
+            if (target.files.hasTakenPart()) {
+                return first;
+            }
+            Repeatable<T> repeatable = new Repeatable<>(call, new Deadline(System::nanoTime, timeout));
+            if (add(repeatable, target)) {
+                var unused = repeatable.result.whenComplete((value, failure) -> remove(repeatable));
+                repeatable.watch(target, first);
+                return target.files.callbacks().handOver(repeatable.result, value -> value);
+            }
+            first.cancel(false); // that server was replaced meanwhile
         }
-        CompletableFuture<T> result = new CompletableFuture<>();
-        watch(target, first, result, new Deadline(System::nanoTime, timeout), call);
-        return target.files.callbacks().handOver(result, value -> value);
     }
 
-    /** Completes {@code result} like {@code attempt}, or makes the next attempt. */
-    private <T> void watch(
-            Target target,
-            CompletableFuture<T> attempt,
-            CompletableFuture<T> result,
-            Deadline deadline,
-            BiFunction<FileReplication, Duration, CompletableFuture<T>> call) {
-        var unused = result.whenComplete((value, failure) -> attempt.cancel(false));
-        Runnable repeat = () -> {
+    private synchronized boolean add(Repeatable<?> call, Target target) {
+        if (!target.equals(current)) {
+            return false;
+        }
+        unfinished.put(call, target);
+        return true;
+    }
+
+    private synchronized void remove(Repeatable<?> call) {
+        unfinished.remove(call);
+    }
+
+    /** An asynchronous call on a server that may be replaced. */
+    private static final class Repeatable<T> {
+        final CompletableFuture<T> result = new CompletableFuture<>();
+        private final AsyncCall<T> call;
+        private final Deadline deadline;
+
+        Repeatable(AsyncCall<T> call, Deadline deadline) {
+            this.call = call;
+            this.deadline = deadline;
+        }
+
+        void repeat(Target target) {
             if (!result.isDone()) {
-                Target next = current;
-                watch(next, call.apply(next.files, deadline.left()), result, deadline, call);
+                watch(target, call.on(target.files, deadline.left()));
             }
-        };
-        unused = Callbacks.forPlugin(attempt).whenComplete((value, failure) -> {
-            if (failure == null) {
-                result.complete(value);
-            } else if (target.mayRepeatAfter(Reasons.unwrap(failure))) {
-                var unusedToo = Timeouts.failAfter(deadline.left(), target.resumed.copy())
-                        .thenRunAsync(repeat, target.files.callbacks().own())
-                        .exceptionally(late -> {
-                            result.completeExceptionally(Reasons.unwrap(late));
-                            return null;
-                        });
-            } else {
-                result.completeExceptionally(failure);
-            }
-        });
+        }
+
+        /** Completes {@link #result} like {@code attempt}, unless {@link #resume} repeats the call in time. */
+        void watch(Target target, CompletableFuture<T> attempt) {
+            var unused = result.whenComplete((value, failure) -> attempt.cancel(false));
+            unused = Callbacks.forPlugin(attempt).whenComplete((value, failure) -> {
+                if (failure == null) {
+                    result.complete(value);
+                } else if (target.mayRepeatAfter(Reasons.unwrap(failure))) {
+                    var unusedToo = Timeouts.failAfter(deadline.left(), target.resumed.copy())
+                            .handle((resumed, late) ->
+                                    late != null && result.completeExceptionally(Reasons.unwrap(late)));
+                } else {
+                    result.completeExceptionally(failure);
+                }
+            });
+        }
     }
 
     @Override
@@ -186,7 +234,8 @@ public final class JoiningFiles implements FileReplication {
 
     @Override
     public CompletableFuture<FileEntry> putAsync(FilePath path, Path source, Attributes attributes) {
-        return callAsync(NO_TIMEOUT, (files, left) -> files.putAsync(path, source, attributes));
+        var put = current.files.preparePut(path, source, attributes);
+        return callAsync(NO_TIMEOUT, (files, left) -> put.apply(files));
     }
 
     @Override

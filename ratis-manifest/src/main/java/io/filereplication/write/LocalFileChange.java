@@ -75,6 +75,13 @@ final class LocalFileChange extends ChangeDraft {
         return add(copyIn(path, PutSource.of(path, source), attributes), attributes);
     }
 
+    /** Like {@link #put(FilePath, Path, Attributes)}, on a worker. */
+    void put(FilePath path, QueuedSource source, Attributes attributes) throws IOException, StorageException {
+        try (ReadableByteChannel channel = source.open()) {
+            add(copyIn(path, source.read(channel), attributes), attributes);
+        }
+    }
+
     /** Copies {@code source} to this node's disk. The caller adds the result to the change, or closes it. */
     private PendingFile copyIn(FilePath path, PutSource source, Attributes attributes)
             throws IOException, StorageException {

@@ -248,6 +248,10 @@ final class TreeRegistration implements PutStore.Found {
                     && conflict.reason() == ChangeRefusedException.Reason.CONFLICT
                     && conflict.present().containsKey(path)) {
                 skipped++;
+            } else if (cause instanceof StorageException replaced
+                    && replaced.kind() == StorageException.Kind.CHANGED
+                    && manifest.get(path) != null) {
+                skipped++; // another node was first, and its file has taken the path
             } else if (cause instanceof StorageException busy && busy.kind() == StorageException.Kind.BUSY) {
                 rejected.put(path, cause);
             } else {

@@ -21,6 +21,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
@@ -97,7 +98,7 @@ public abstract class Writes implements FileReplication, AutoCloseable {
     private FileEntry commit(Filling filling) throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
         requireWritable();
-        try (FileChange change = begin()) {
+        try (LocalFileChange change = begin()) {
             filling.fill(change);
             return change.commit().get(0);
         } catch (StorageException e) {
@@ -115,7 +116,19 @@ public abstract class Writes implements FileReplication, AutoCloseable {
 
     @Override
     public CompletableFuture<FileEntry> putAsync(FilePath path, Path source, Attributes attributes) {
-        return commitAsync(path, change -> change.put(path, source, attributes));
+        return preparePut(path, source, attributes).apply(this);
+    }
+
+    /** Notes the present state of {@code source}, and returns a call that puts this file, also on a later server. */
+    public Function<Writes, CompletableFuture<FileEntry>> preparePut(
+            FilePath path, Path source, Attributes attributes) {
+        Objects.requireNonNull(path, "path");
+        try {
+            QueuedSource queued = QueuedSource.of(source, node.clock().instant());
+            return server -> server.commitAsync(path, change -> change.put(path, queued, attributes));
+        } catch (IOException | RuntimeException e) {
+            return server -> CompletableFuture.failedFuture(e);
+        }
     }
 
     @Override
@@ -185,7 +198,7 @@ public abstract class Writes implements FileReplication, AutoCloseable {
     /** A callback that adds the operations to a change. */
     @FunctionalInterface
     private interface Filling {
-        void fill(FileChange change) throws IOException, StorageException, InterruptedException;
+        void fill(LocalFileChange change) throws IOException, StorageException, InterruptedException;
     }
 
     /** Runs {@code task} on a worker. If the queue of tasks is full, {@code future} fails. */

@@ -491,6 +491,59 @@ abstract class FileReplicationContract {
     }
 
     @Test
+    void theWritesOfAPathTakeEffectInTheOrderOfTheirCalls() throws Exception {
+        Path large = Files.write(outside.resolve("large"), new byte[2 << 20]);
+        List<FilePath> paths = Stream.of("order/a", "order/b", "order/c", "order/d")
+                .map(FilePath::of)
+                .toList();
+
+        CompletableFuture<FileEntry> first = files().putAsync(paths.get(0), large, HOT);
+        CompletableFuture<Boolean> deleted = files().deleteAsync(paths.get(0));
+        CompletableFuture<FileEntry> second = files().putAsync(paths.get(1), large, HOT);
+        assertThat(files().delete(paths.get(1))).isTrue();
+        CompletableFuture<FileEntry> third = files().putAsync(paths.get(2), large, HOT);
+        FileEntry blocking = put("order/c", "blocking");
+        CompletableFuture<FileEntry> fourth = files().putAsync(paths.get(3), large, HOT);
+        CompletableFuture<?> change = files().change().delete(paths.get(3)).commitAsync();
+
+        assertThat(CompletableFuture.allOf(first, second, third, fourth, change))
+                .succeedsWithin(LONG);
+        assertThat(deleted).succeedsWithin(LONG).isEqualTo(true);
+        assertThat(files().list("order/", null, 10)).containsExactly(blocking);
+    }
+
+    @Test
+    void aCallbackMayWaitForAWriteThatFollowsOthersOfItsPath() throws Exception {
+        FilePath path = FilePath.of("callback-order/a");
+        Path source = source("text");
+        CompletableFuture<FileEntry> first = files().putAsync(path, source, HOT);
+        var unused = files().putAsync(path, source, Attributes.NONE);
+
+        assertThat(first.thenApply(entry -> files().deleteAsync(path).join()))
+                .succeedsWithin(LONG)
+                .isEqualTo(true);
+        assertThat(files().get(path)).isNull();
+    }
+
+    @Test
+    void aPutStoresTheSourceOfItsCallOrFails() throws Exception {
+        List<CompletableFuture<FileEntry>> puts = new ArrayList<>();
+        for (int i = 100; i < 130; i++) {
+            puts.add(files().putAsync(FilePath.of("reused/" + i), source("" + i), HOT));
+        }
+
+        for (CompletableFuture<FileEntry> put : puts) {
+            try {
+                String path = put.get(LONG.toSeconds(), TimeUnit.SECONDS).path().value();
+                assertThat("reused/" + text(path)).isEqualTo(path);
+            } catch (ExecutionException e) {
+                assertThat(((StorageException) e.getCause()).kind()).isEqualTo(StorageException.Kind.CHANGED);
+            }
+        }
+        assertThat(text("reused/129")).isEqualTo("129");
+    }
+
+    @Test
     void aSourceThatDoesNotExistFails() {
         Path none = outside.resolve("none");
 

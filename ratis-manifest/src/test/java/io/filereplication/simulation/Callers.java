@@ -24,11 +24,13 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.Random;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -107,6 +109,9 @@ final class Callers {
     /** A result of {@code lastSwitch} at rest, and the manifest at that time. */
     private record Switched(long number, Map<FilePath, FileEntry> entries) {}
 
+    /** A delete that has followed a put, and the end of the log when it succeeded. */
+    private record Deleted(SimulatedNode node, FilePath path, int position) {}
+
     private final World world;
     private final Kernel kernel;
     private final Faults faults;
@@ -121,6 +126,8 @@ final class Callers {
     private final Set<SimulatedNode> recovering = new HashSet<>();
 
     private final Map<SimulatedNode, Switched> switches = new HashMap<>();
+    private final List<Deleted> deletes = new ArrayList<>();
+
     private final boolean hasLinks;
     /** True if the disks run short of inodes instead of bytes. */
     private final boolean lacksInodes;
@@ -174,6 +181,7 @@ final class Callers {
                 }
                 world.nodes().forEach(this::requireReadable);
                 world.nodes().forEach(this::requireNewSwitch);
+                deletes.forEach(this::requirePutCameFirst);
                 kernel.pause(
                         faults.below(4) == 0
                                 ? 70 * SECOND
@@ -359,6 +367,8 @@ final class Callers {
                     (change, request) -> add(change, request, path).expect(path, null));
         } else if (what < 94) {
             adopt(life);
+        } else if (what < 97) {
+            putAndDelete(calls);
         } else {
             calls.make("read", () -> new Reads(life).make(path));
         }
@@ -423,6 +433,37 @@ final class Callers {
                         .mapToObj(position ->
                                 world.log().changeAt(position).entries().get(path))
                         .noneMatch(entry -> entry != null && entry.attributes().equals(attributes));
+    }
+
+    /** Deletes a new path without waiting for its put, which may be cancelled at any step. */
+    private void putAndDelete(Calls calls) {
+        FilePath path = FilePath.of("ordered/" + ++numbered);
+        byte[] content = content();
+        calls.put("put and delete", request -> {
+            var unused = request.put(path, content, Attributes.NONE);
+            CompletableFuture<FileEntry> put = calls.api().putAsync(path, world.fileWith(content), Attributes.NONE);
+            if (faults.below(2) == 0) {
+                kernel.pause(faults.between(0, SECOND / 20));
+                put.cancel(true);
+            }
+            calls.make("delete", () -> {
+                calls.await(calls.api().deleteAsync(path));
+                deletes.add(new Deleted(calls.node(), path, world.log().lastPosition()));
+            });
+            return List.of(calls.await(put));
+        });
+    }
+
+    /** Only the first registration of the path is the put, because another caller may restore the file. */
+    private void requirePutCameFirst(Deleted delete) {
+        IntPredicate hasFile = at -> world.log().changeAt(at).entries().containsKey(delete.path());
+        OptionalInt put = IntStream.rangeClosed(1, world.log().lastPosition())
+                .filter(hasFile)
+                .findFirst();
+        if (put.isPresent()
+                && IntStream.rangeClosed(put.getAsInt(), delete.position()).allMatch(hasFile)) {
+            world.checks().violated(delete.node(), "the put of " + delete.path() + " has outlived a later delete");
+        }
     }
 
     /** A busy writer. */

@@ -668,6 +668,20 @@ final class FileReplicationTest {
         assertThat(node.files.get(FilePath.of("tree/8")).originNodeId()).isEqualTo(NodeId.of("n2"));
     }
 
+    @Test
+    void aTreeSkipsAFileThatAnotherNodesFileHasReplacedBeforeItsHash() {
+        TreeRegistration tree = new TreeRegistration(node.time, node.log.manifest, (self, paths) -> {
+            registerElsewhere(A, "of another node");
+            StorageException replaced = new StorageException(StorageException.Kind.CHANGED, "expected by the test");
+            return List.of(CompletableFuture.failedFuture(replaced));
+        });
+        tree.file(A, 1);
+        tree.begin();
+        node.time.runReady();
+
+        assertThat(tree.done()).isCompletedWithValue(new TreeResult(0, 1, 0, Map.of()));
+    }
+
     /** Programs that hear of each file must not notice that the files share a log entry. */
     @Test
     void theFilesOfATreeShareLogEntriesAndFsyncsButChangeOneByOne() throws Exception {

@@ -557,12 +557,25 @@ final class Puts {
                 disk.admitReaders(path.value());
                 hashed = hasher.hash(path.value(), in, 0);
             }
+            requireNotDisplaced(hashed.stamp());
             // If an earlier fsync of the file has failed, only a copy can be trusted.
             hasFailedSync = foreign.hasFailedSync(path, hashed.stamp());
             if (!hasFailedSync) {
                 contents.syncBytes(path, hashed.stamp());
             }
             found = hashed;
+        }
+
+        /** Throws if this node has put the file with this stamp in place of the one that the program means. */
+        private void requireNotDisplaced(FileStamp stamp) throws StorageException {
+            String name = kept.displacedBy(path, stamp);
+            if (name != null) {
+                throw new StorageException(
+                        StorageException.Kind.CHANGED,
+                        "This node has replaced your file " + path + " with the registered version, and has kept it as "
+                                + Names.inKept(name) + " below the storage root. Nothing was registered: move it back"
+                                + " and register it at once, or delete it");
+            }
         }
 
         private Disk.@Nullable Reader open(Map<String, Boolean> reachable, Map<String, String> listed)

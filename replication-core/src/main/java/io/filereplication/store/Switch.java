@@ -567,6 +567,11 @@ final class Switch {
     private void keepOldFiles(boolean isRepeated) throws StorageException {
         for (Old file : old.values()) {
             String keptName = file.ours == null ? kept.freeName(file.seen.stamp()) : Names.of(file.ours.entry());
+            Given successor = file.ours == null && file.replaced ? givenAt(file.name) : null;
+            if (successor != null) {
+                // Before the rename, because the program that wrote the file may register its path at any moment.
+                kept.displaced(successor.file, keptName);
+            }
             // During crash recovery, do not replace an existing kept file: a later put may have stored and promised an
             // intact copy.
             Kept.Trust trust = isRepeated && kept.get(keptName) != null ? Kept.Trust.DOUBTED : file.trust();
@@ -588,6 +593,13 @@ final class Switch {
             }
         }
         kept.sync();
+    }
+
+    private @Nullable Given givenAt(String name) {
+        return given.stream()
+                .filter(file -> file.file.path().value().equals(name))
+                .findFirst()
+                .orElse(null);
     }
 
     // Steps 3 and 4 of a switch: changing the published paths.
