@@ -207,7 +207,7 @@ public final class LocalFileReplication extends Writes {
         Objects.requireNonNull(timeout, "timeout");
         CompletableFuture<FileEntry> done = new CompletableFuture<>();
         FileEntry registered = node.manifest().get(path);
-        boolean isHere = registered != null && store.isPublished(registered);
+        boolean isHere = registered != null && node.puller().isLocal(registered);
         trackWait(done, why -> {
             if (why.reason() == ChangeRefusedException.Reason.CLOSED) {
                 done.completeExceptionally(new CancellationException(why.getMessage()));

@@ -29,15 +29,17 @@ final class LocalWaiters {
     private record Waiter(Lsn atLeast, @Nullable FileEntry put, CompletableFuture<FileEntry> future) {}
 
     private final Executor executor;
+    private final Predicate<FileEntry> mayBeUndone;
     private final Map<FilePath, Set<Waiter>> waiting = new LinkedHashMap<>();
     private boolean closed;
 
     /**
      * Futures complete on {@code executor}, so their callbacks do not run on the thread that reports the file. The
-     * executor must accept every task.
+     * executor must accept every task. {@code mayBeUndone} is {@link PendingChanges#mayUndo}.
      */
-    LocalWaiters(Executor executor) {
+    LocalWaiters(Executor executor, Predicate<FileEntry> mayBeUndone) {
         this.executor = executor;
+        this.mayBeUndone = mayBeUndone;
     }
 
     /** Completes when {@code path} has a file of version {@code atLeast} or newer here. */
@@ -66,10 +68,14 @@ final class LocalWaiters {
         return future;
     }
 
-    /** Completes the waiters for the version of {@code entry} and for older versions. */
+    /**
+     * Completes the waiters for the version of {@code entry} and for older versions. A reader goes on waiting while the
+     * path may return to an earlier state.
+     */
     void arrived(FileEntry entry) {
         for (Waiter waiter : waitersOf(entry.path())) {
-            if (!waiter.atLeast().isAfter(entry.contentLsn())) {
+            boolean isNewEnough = !waiter.atLeast().isAfter(entry.contentLsn());
+            if (isNewEnough && (waiter.put() != null || !mayBeUndone.test(entry))) {
                 complete(waiter, entry);
             }
         }

@@ -446,6 +446,21 @@ final class PendingChanges {
         return group != null && (group.newest.has(entry) || group.begun.has(entry));
     }
 
+    /**
+     * Returns true if an earlier change may still replace or remove the file of {@code entry}. A path can have that
+     * content ahead of its turn, because it had the content before, or because a program has put the file there.
+     */
+    synchronized boolean mayUndo(FileEntry entry) {
+        ChangeGroup group = groups.map.get(entry.path());
+        if (group == null || !group.begun.paths.containsKey(entry.path())) {
+            return false;
+        }
+        return group.begun
+                .file(entry.path())
+                .map(next -> entry.contentLsn().isAfter(next.contentLsn()) && !next.hasContentOf(entry))
+                .orElseGet(() -> group.newest.file(entry.path()).isPresent());
+    }
+
     /** Returns the versions of this path that unfinished changes still need. */
     synchronized List<FileEntry> awaited(FilePath path) {
         ChangeGroup group = groups.map.get(path);

@@ -55,6 +55,11 @@ record PullParts(
      */
     void afterSwitch(FilePath path) {
         changes.check(path);
+        wakeWaiters(path);
+    }
+
+    /** Completes the waiters of {@code path} if its registered version is published. */
+    void wakeWaiters(FilePath path) {
         FileEntry registered = manifest.get(path);
         if (registered != null && files.isPublished(registered)) {
             waiters.arrived(registered);

@@ -15,6 +15,7 @@ import io.filereplication.store.PullStore;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
@@ -72,6 +73,60 @@ class PullerChangesTest {
 
         assertThat(again).hasSize(2).allSatisfy(node::assertHere);
         node.assertNotHere(LATEST);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void awaitLocalWaitsWhileAnEarlierChangeCanStillReplaceOrRemoveTheFile(boolean removes) {
+        FilePath slow = FilePath.of("slow");
+        change("first", List.of(LATEST));
+        node.fetcher.withheld.addAll(List.of(INDEX, slow));
+        if (removes) {
+            change("second", List.of(INDEX), LATEST);
+        } else {
+            change("second", List.of(INDEX, LATEST));
+        }
+        FileEntry again = change("first", List.of(LATEST, slow)).get(0);
+
+        CompletableFuture<FileEntry> local = node.puller.awaitLocal(LATEST, again.contentLsn());
+        node.puller.runCatchUp();
+        node.run();
+
+        assertThat(local).isNotDone();
+        arrives(INDEX);
+        assertThat(node.files.read(LATEST)).isEqualTo(removes ? null : content("second"));
+        assertThat(local).isNotDone();
+        arrives(slow);
+        assertThat(local).isCompletedWithValue(again);
+        node.assertHere(again);
+    }
+
+    @Test
+    void awaitLocalEndsWhenTheEarlierChangeIsSkipped() {
+        FilePath slow = FilePath.of("slow");
+        change("first", List.of(LATEST));
+        node.fetcher.withheld.addAll(List.of(LATEST, slow));
+        change("second", List.of(INDEX, LATEST));
+        FileEntry again = change(node, "first", List.of(LATEST, slow)).get(0);
+        CompletableFuture<FileEntry> local = node.puller.awaitLocal(LATEST, again.contentLsn());
+
+        node.advance(LONG_ENOUGH);
+
+        assertThat(local).isCompletedWithValue(again);
+        node.assertHere(again);
+        node.assertNotHere(slow);
+    }
+
+    @Test
+    void awaitLocalDoesNotWaitForAChangeThatLeavesTheFileAsItIs() {
+        change("first", List.of(LATEST));
+        node.fetcher.withheld.add(INDEX);
+        FileEntry again = change("first", List.of(LATEST, INDEX)).get(0);
+
+        CompletableFuture<FileEntry> local = node.puller.awaitLocal(LATEST, again.contentLsn());
+        node.run();
+
+        assertThat(local).isCompletedWithValue(again);
     }
 
     @Test
