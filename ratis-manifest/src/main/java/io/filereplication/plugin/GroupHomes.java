@@ -1,5 +1,7 @@
 package io.filereplication.plugin;
 
+import io.filereplication.disk.RootDeletion;
+import io.filereplication.GroupId;
 import io.filereplication.FilePath;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.Trees;
@@ -38,8 +40,6 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
     private static final Logger LOG = LoggerFactory.getLogger(GroupHomes.class);
     private static final String MARKER = "group-";
     private static final String ANY_UUID = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx".replace("x", "[0-9a-f]");
-    /** A file system has this directory at its top, and only root may read it. */
-    private static final String LOST_AND_FOUND = "lost+found";
 
     /** A group keeps its directory, even if a later start does not name the same group in {@code setGroup}. */
     Path directoryOf(RaftGroupId id) {
@@ -114,7 +114,7 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
     /** Returns true if a file group has used the removed group's storage root with a log. */
     boolean hadFileGroup(RaftGroupId id) throws IOException {
         Path root = lastRootOf(id).orElse(settingsOfRemoved(id).storageRoot());
-        return LogWitness.hasPosition(root) && StoredJournal.existsFor(RaftIds.groupId(GroupBeside.idOf(id)), root);
+        return LogWitness.hasPosition(root) && StoredJournal.groupOf(root).equals(Optional.of(RaftIds.groupId(GroupBeside.idOf(id))));
     }
 
     private static boolean isOf(RaftGroupId id, Description description) {
@@ -125,7 +125,7 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
      * Returns a removed group's storage root, or nothing if it has none any more.
      *
      * @param inUse the storage roots of open groups, and all other paths that must stay
-     * @throws IOException if the storage root contains something that must stay
+     * @throws IOException if the storage root contains something that must stay, or belongs to another group
      */
     Optional<Path> deletableRootOf(GroupSettings settings, Collection<Path> inUse) throws IOException {
         RaftGroupId id = settings.group();
@@ -134,6 +134,12 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
             return Optional.empty();
         }
         requireOnlyOwn(named, id, inUse);
+        Set<GroupId> own = Set.of(RaftIds.groupId(id), RaftIds.groupId(GroupBeside.idOf(id)));
+        Optional<GroupId> other = StoredJournal.groupOf(named).filter(group -> !own.contains(group));
+        if (other.isPresent()) {
+            throw new IOException("The storage root " + named + " of " + id + " belongs to another group, " + other.get()
+                    + ". Nothing was deleted. Mount the removed group's own volume there, and try again");
+        }
         return Optional.of(named);
     }
 
@@ -190,17 +196,10 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
                 .toList();
     }
 
-    /** Deletes the plugin's own directory last, because it identifies the storage root after a crash. */
     static void deleteRoot(Path root) throws IOException {
-        Path reserved = root.resolve(FilePath.RESERVED_SEGMENT);
-        for (Path entry : RaftDirectory.list(root, "*")) {
-            if (!entry.equals(reserved) && !entry.endsWith(LOST_AND_FOUND)) {
-                Trees.delete(entry);
-            }
+        try (RootDeletion deletion = RootDeletion.begin(root)) {
+            deletion.deleteContent();
         }
-        DurableFiles.LOCAL.sync(root);
-        Trees.delete(reserved);
-        DurableFiles.LOCAL.sync(root);
         deleteIfPossible(root);
     }
 

@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import io.filereplication.disk.RootDeletion;
 import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
@@ -390,7 +391,10 @@ final class HostedGroup implements LocalGroup {
 
     @Override
     public void requireDeletable() throws IOException {
-        var unused = deletableRoot();
+        Optional<Path> root = deletableRoot();
+        if (root.isPresent()) {
+            RootDeletion.begin(root.get()).close();
+        }
     }
 
     private Optional<Path> deletableRoot() throws IOException {

@@ -63,7 +63,7 @@ public final class LocalDisk implements Disk {
      */
     private static final int STICKY = 01000;
 
-    private static final String LOCK = Names.OWN + "/lock";
+    static final String LOCK = Names.OWN + "/lock";
     private static final int NAMING_LOCKS = 64;
 
     /** The JDK copies a heap buffer through a direct one of the same size, which the thread keeps until it ends. */
@@ -155,12 +155,7 @@ public final class LocalDisk implements Disk {
             if (!Files.isDirectory(own, LinkOption.NOFOLLOW_LINKS)) {
                 Files.createDirectory(own, OWNER_ONLY);
             }
-            lock = DirectoryLock.take(
-                    identity,
-                    root.resolve(LOCK),
-                    StandardOpenOption.WRITE,
-                    StandardOpenOption.CREATE,
-                    LinkOption.NOFOLLOW_LINKS);
+            lock = lock(root);
             if (lock == null) {
                 throw new StorageException(
                         StorageException.Kind.BUSY,
@@ -177,6 +172,16 @@ public final class LocalDisk implements Disk {
                 lock.close();
             }
         }
+    }
+
+    /** Locks the storage root with the real path {@code root}. Returns null if it is in use. */
+    static @Nullable DirectoryLock lock(Path root) throws IOException {
+        return DirectoryLock.take(
+                identityOf(root),
+                root.resolve(LOCK),
+                StandardOpenOption.WRITE,
+                StandardOpenOption.CREATE,
+                LinkOption.NOFOLLOW_LINKS);
     }
 
     /** Joins the reserve of this file system until the close. {@code byDevice} must be thread-safe. */

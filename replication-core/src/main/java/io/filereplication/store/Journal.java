@@ -299,29 +299,37 @@ final class Journal implements AutoCloseable {
         }
     }
 
-    /** Returns true if {@code file} is a journal whose header names {@code group}. */
-    static boolean isOf(Path file, GroupId group) throws IOException {
+    /** Returns the group in the header of {@code file}, or null if that is no journal or its header is damaged. */
+    static @Nullable GroupId groupOf(Path file) throws IOException {
         if (!NAME.matcher(String.valueOf(file.getFileName())).matches()) {
-            return false;
+            return null;
         }
         try (InputStream in = Files.newInputStream(file)) {
-            return Arrays.equals(in.readNBytes(HEADER_BYTES), header(group).array());
+            ByteBuffer header = ByteBuffer.wrap(in.readNBytes(HEADER_BYTES));
+            return header.limit() == HEADER_BYTES && isIntact(header) ? groupIn(header) : null;
         }
+    }
+
+    private static boolean isIntact(ByteBuffer header) {
+        return header.getLong(0) == MAGIC && RecordCodec.crc(header.slice(0, CRC_OFFSET)) == header.getInt(CRC_OFFSET);
+    }
+
+    private static GroupId groupIn(ByteBuffer header) {
+        int offset = Long.BYTES + Integer.BYTES;
+        return new GroupId(new UUID(header.getLong(offset), header.getLong(offset + Long.BYTES)));
     }
 
     private boolean hasHeader(Disk.Reader in) throws StorageException {
         ByteBuffer header = ByteBuffer.allocate(HEADER_BYTES);
-        if (!RecordCodec.fill(in, header, 0)
-                || header.flip().getLong() != MAGIC
-                || RecordCodec.crc(header.slice(0, CRC_OFFSET)) != header.getInt(CRC_OFFSET)) {
+        if (!RecordCodec.fill(in, header, 0) || !isIntact(header.flip())) {
             return false;
         }
-        int version = header.getInt();
+        int version = header.getInt(Long.BYTES);
         if (version != VERSION) {
             throw new StorageException("The journal in the storage root has format version " + version
                     + ", but this build reads only " + VERSION + ": start the newer build again");
         }
-        GroupId owner = new GroupId(new UUID(header.getLong(), header.getLong()));
+        GroupId owner = groupIn(header);
         if (!owner.equals(group)) {
             throw new StorageException("The storage root belongs to group " + owner + ", not to " + group
                     + ": give this group a root of its own");

@@ -1,5 +1,6 @@
 package io.filereplication.store;
 
+import java.util.Optional;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.GroupId;
@@ -49,15 +50,16 @@ public record StoredJournal(
                 deleted);
     }
 
-    /** Returns true if a used storage root has a journal of {@code group}. Reads only headers, and takes no lock. */
-    public static boolean existsFor(GroupId group, Path storageRoot) throws IOException {
+    /** Returns the group of a used storage root's journal, if it has one. Reads only headers, and takes no lock. */
+    public static Optional<GroupId> groupOf(Path storageRoot) throws IOException {
         try (DirectoryStream<Path> files = Files.newDirectoryStream(storageRoot.resolve(Names.OWN))) {
             for (Path file : files) {
-                if (Journal.isOf(file, group)) {
-                    return true;
+                GroupId group = Journal.groupOf(file);
+                if (group != null) {
+                    return Optional.of(group);
                 }
             }
-            return false;
+            return Optional.empty();
         }
     }
 

@@ -1,0 +1,41 @@
+package io.filereplication.disk;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIOException;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
+import org.junit.jupiter.api.io.TempDir;
+
+class RootDeletionTest {
+    @TempDir
+    Path root;
+
+    @Test
+    @Tag("root")
+    @EnabledOnOs(OS.LINUX)
+    void withoutAListOfMountsTheDeviceRevealsAVolume() throws Exception {
+        Path below = Files.createDirectories(root.resolve("a/volume"));
+        RootDeletion.requireOneDevice(root);
+        assumeTrue(run("mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", below.toString()), "only root can mount");
+        try {
+            assertThatIOException()
+                    .isThrownBy(() -> RootDeletion.requireOneDevice(root))
+                    .withMessageContaining("is mounted at " + below);
+        } finally {
+            assertThat(run("umount", "--lazy", below.toString())).isTrue();
+        }
+    }
+
+    private static boolean run(String... command) throws IOException, InterruptedException {
+        Process process = new ProcessBuilder(command).start();
+        return process.waitFor(1, TimeUnit.MINUTES) && process.exitValue() == 0;
+    }
+}
