@@ -157,6 +157,7 @@ final class GroupParts implements AutoCloseable {
 
         disks = new DiskProbe(settings.storageRoot(), context::running, raft.health, store::probeInodes);
         files.fileServer.confirmRootBy(disks::isRootConfirmed);
+        files.trash.confirmRootBy(disks::confirmRoot);
         status = newStatus(latencies, host.snapshots());
         requests = newRequests();
         upgrade = newUpgrade(settings.storageRoot());

@@ -198,6 +198,14 @@ public final class DiskProbe {
         return isRootConfirmed;
     }
 
+    /** Like {@link #isRootConfirmed}, but probes first if necessary, because the next probe may be due later. Blocks. */
+    public boolean confirmRoot() {
+        if (!isRootConfirmed) {
+            probe();
+        }
+        return isRootConfirmed;
+    }
+
     /**
      * The name of a statistic that exists while the root of {@code member} is in doubt: in its own status, and in that
      * of each node that calls a file lost after a denial from that root.

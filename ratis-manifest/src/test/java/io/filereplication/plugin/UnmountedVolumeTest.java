@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
+import io.filereplication.EmptiedTrash;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.status.DiskProbe;
@@ -60,6 +61,35 @@ final class UnmountedVolumeTest {
 
         assertThat(other.changeMembers().remove(n1.id(), BOUND)).hasSize(1);
         assertThat(other.files().awaitLocal(FILE, BOUND)).succeedsWithin(BOUND);
+    }
+
+    @Test
+    void theTrashDoesNotCountAsEmptyUntilTheVolumeIsBack() throws Exception {
+        RaftGroup group = cluster.group(n1, n2);
+        cluster.start(n1.nodeBuilder(group));
+        FileReplicationNode other = cluster.start(n2.nodeBuilder(group));
+        cluster.put(other.group(), FILE.value());
+        cluster.awaitFile(n1, FILE.value());
+        other.files().delete(FILE);
+        await().atMost(BOUND).until(() -> DiskProbe.haveSameRootId(n1.files(), raftDirectory()));
+        cluster.stop(n1);
+        Path volume = Files.move(n1.files(), cluster.directory().resolve("volume"));
+        FileReplicationNode holder = cluster.start(n1.nodeBuilder(group));
+        await().atMost(BOUND).until(holder.group()::fullyCaughtUp);
+
+        EmptiedTrash result = other.files().emptyTrash().get(0);
+
+        assertThat(result.member()).isEqualTo(NodeId.of("n1"));
+        assertThat(result.isComplete()).isFalse();
+        assertThat(result.reason()).contains("root_replaced");
+
+        cluster.stop(n1);
+        Files.move(n1.files(), cluster.directory().resolve("below the mount point"));
+        Files.move(volume, n1.files());
+        holder = cluster.start(n1.nodeBuilder(group));
+        await().atMost(BOUND).until(holder.group()::fullyCaughtUp);
+
+        assertThat(other.files().emptyTrash()).allMatch(EmptiedTrash::isComplete);
     }
 
     private static String doubt() {
