@@ -131,7 +131,7 @@ class ExistingProgramIT {
         for (ExistingProgram each : first) {
             each.close();
             assertThat(each.raft().resolve(id.getUuid() + "/sm")).isNotEmptyDirectory();
-            each.start(group);
+            each.start(group, ExistingProgramIT::withoutFollowing);
             if (each == n1) {
                 awaitProblem(n1, "until a majority of the voters has the plugin");
             } else {
@@ -144,18 +144,18 @@ class ExistingProgramIT {
 
         // A majority is enough from now on.
         stop();
-        n1.start(group);
-        n2.start(group);
+        n1.start(group, ExistingProgramIT::withoutFollowing);
+        n2.start(group, ExistingProgramIT::withoutFollowing);
         put(n2, "b");
-        n3.start(group);
+        n3.start(group, ExistingProgramIT::withoutFollowing);
         awaitFile(n3, "b");
 
         ExistingProgram n4 = member("n4");
-        n4.start(group());
+        n4.start(group(), ExistingProgramIT::withoutFollowing);
         setMembers(group, List.of(n1.peer, n2.peer, n3.peer, n4.peer), List.of());
         awaitProblem(n4, "changeMembers().add");
         n4.close();
-        n4.start(group());
+        n4.start(group(), ExistingProgramIT::withoutFollowing);
         Snippets.run(
                 ExistingProgram.snippet("changeMembers().add"),
                 Map.of("plugin", n1.plugin(), "group", group, "peer3", n4.peer, "peer2", n2.peer),
@@ -271,6 +271,26 @@ class ExistingProgramIT {
         assertThat(n1.files().peers(RaftPeerRole.LISTENER)).containsExactly(listener);
     }
 
+    @Test
+    @Tag("slow")
+    void theFilesFollowItsMembersByDefault() throws Exception {
+        ExistingProgram n1 = member("n1");
+        ExistingProgram n2 = member("n2");
+        n1.start(group(n1));
+        put(n1, "a");
+        assertThatThrownBy(() -> n1.files().changeMembers().add(n2.peer, TIMEOUT))
+                .hasMessageContaining("followMembers(false)");
+        n2.start(group());
+
+        setMembers(group(n1), List.of(n1.peer, n2.peer), List.of());
+        setMembers(group(n1, n2), List.of(n2.peer), List.of());
+        n2.files().awaitRemoved(n1.peer.getId(), TIMEOUT);
+        n1.close();
+
+        awaitFile(n2, "a");
+        put(n2, "b");
+    }
+
     /** Otherwise two new members would begin a second history without the files. */
     @Test
     @Tag("long")
@@ -278,7 +298,7 @@ class ExistingProgramIT {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
         ExistingProgram n3 = member("n3");
-        n1.start(group(n1));
+        n1.start(group(n1), ExistingProgramIT::withoutFollowing);
         put(n1, "a");
         n2.startWithoutPlugin(group());
         setMembers(group(n1), List.of(n1.peer, n2.peer), List.of());
@@ -289,11 +309,11 @@ class ExistingProgramIT {
         await().atMost(TIMEOUT).until(() -> n2.count() == 1 && n3.count() == 1);
         stop();
 
-        n2.start(group);
-        n3.start(group);
+        n2.start(group, ExistingProgramIT::withoutFollowing);
+        n3.start(group, ExistingProgramIT::withoutFollowing);
         awaitProblem(n2, "a reply of n1");
         awaitProblem(n3, "a reply of n1");
-        n1.start(group);
+        n1.start(group, ExistingProgramIT::withoutFollowing);
         n1.files().changeMembers().add(n2.peer, TIMEOUT);
 
         awaitFile(n2, "a");
@@ -340,6 +360,10 @@ class ExistingProgramIT {
                 .withMessageContaining("does not use the plugin's registry");
         n1.startWithoutPlugin(group);
         assertThat(increment(group)).isEqualTo(2);
+    }
+
+    private static String withoutFollowing(String text) {
+        return text.replace(".addGroupBeside(", ".followMembers(false).addGroupBeside(");
     }
 
     private static String takeOver(String text) {
@@ -408,16 +432,16 @@ class ExistingProgramIT {
     void aMemberThatHasSeenTheFileGroupNeverBeginsAnother() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
-        n1.start(group(n1));
+        n1.start(group(n1), ExistingProgramIT::withoutFollowing);
         put(n1, "a");
-        n2.start(group());
+        n2.start(group(), ExistingProgramIT::withoutFollowing);
         setMembers(group(n1), List.of(n1.peer, n2.peer), List.of());
         awaitProblem(n2, "changeMembers().add");
         setMembers(group(n1, n2), List.of(n2.peer), List.of());
         increment(group(n2));
         stop();
 
-        n2.start(group(n2));
+        n2.start(group(n2), ExistingProgramIT::withoutFollowing);
 
         awaitProblem(n2, "changeMembers().add");
     }

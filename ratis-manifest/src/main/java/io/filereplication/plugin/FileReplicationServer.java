@@ -66,6 +66,9 @@ public final class FileReplicationServer implements AutoCloseable {
     /**
      * Starts the Ratis server and the replication. If the start fails, this server is closed. Idempotent.
      *
+     * <p>Waits for each file group that has a log on this server, as {@link FileReplicationNode#start} does. Does not
+     * wait for the application's groups, nor for a file group that is new here or needs other servers to open.
+     *
      * @throws IOException if a port is taken, or a group cannot be loaded
      * @throws IllegalArgumentException if the setup has a mistake; see {@link FileReplicationPlugin#start}
      * @throws IllegalStateException after {@link #close()}
@@ -93,9 +96,8 @@ public final class FileReplicationServer implements AutoCloseable {
 
     /**
      * Deletes the files of a group that you have removed from this server: the storage root with its trash and its
-     * unregistered files, and the log and the markers of the file group. The secret and the other groups stay. <b>The
-     * call also empties a volume that is mounted below the storage root,</b> and then fails until you have unmounted
-     * it. Does nothing if the group has no files here. After a failure or a crash, repeat the call.
+     * unregistered files, and the log and the markers of the file group. The secret and the other groups stay. Does
+     * nothing if the group has no files here. After a failure or a crash, repeat the call.
      *
      * <p>The files of a group that has moved are deleted only after its present members have had all of them. The
      * server stores that proof when it gets it, and then needs no other server, unless the group returns or recalls it.
@@ -116,7 +118,8 @@ public final class FileReplicationServer implements AutoCloseable {
      *     if Ratis's storage directories have neither the log nor the last members of these files, for example because
      *     a volume is not mounted. Of the kind {@code TIMED_OUT} if the files may still need this server. Nothing was
      *     deleted
-     * @throws IOException if the storage root contains the secret or another group, or a file cannot be deleted
+     * @throws IOException if the storage root belongs to another group, is in use, or contains the secret, another
+     *     group or a mounted volume. Nothing was deleted then. Also if a file cannot be deleted
      * @throws IllegalStateException before {@link #start()} or after {@link #close()}
      */
     public void deleteFiles(RaftGroupId id, Duration timeout) throws IOException, InterruptedException {
@@ -128,7 +131,7 @@ public final class FileReplicationServer implements AutoCloseable {
      * reply, or whose address another server has taken, are ignored, so <b>this call loses files if the group still
      * lives on such a server</b>. It also deletes files whose group has moved on with another history, and files whose
      * log and last members are missing, although they may be the only copy. It still fails while this server has the
-     * group, or while a server that replies needs the files.
+     * group, or while a server that replies needs the files, and it makes the same checks of the storage root.
      */
     public void forceDeleteFiles(RaftGroupId id, Duration timeout) throws IOException, InterruptedException {
         Objects.requireNonNull(owned.application).deleteFiles(id, timeout, true);
@@ -307,8 +310,8 @@ public final class FileReplicationServer implements AutoCloseable {
         }
 
         /**
-         * By default, the files {@linkplain FileReplicationPlugin.Builder#followMembers follow the members} of the
-         * application's group. With false, the application calls {@link ReplicatedGroup#changeMembers} itself.
+         * By default, the files {@linkplain FileReplicationPlugin.Builder#followMembers(boolean) follow the members} of
+         * the application's group. With false, the application calls {@link ReplicatedGroup#changeMembers} itself.
          */
         public Builder followMembers(boolean follows) {
             followsMembers = follows;
@@ -364,7 +367,7 @@ public final class FileReplicationServer implements AutoCloseable {
             StateMachine.Registry machines = registry != null ? registry : onlyFor(first);
             RaftProperties settings = serverProperties();
             FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder();
-            pluginOptions.accept(followsMembers ? builder.followMembers() : builder);
+            pluginOptions.accept(builder.followMembers(followsMembers));
             if (!builder.hasSecrets()) {
                 builder.setSecrets(secrets(home.resolve("secret")));
             }

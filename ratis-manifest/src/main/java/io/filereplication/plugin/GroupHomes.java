@@ -1,10 +1,9 @@
 package io.filereplication.plugin;
 
-import io.filereplication.disk.RootDeletion;
-import io.filereplication.GroupId;
 import io.filereplication.FilePath;
+import io.filereplication.GroupId;
 import io.filereplication.disk.DurableFiles;
-import io.filereplication.disk.Trees;
+import io.filereplication.disk.RootDeletion;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.RaftDirectory;
@@ -114,7 +113,8 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
     /** Returns true if a file group has used the removed group's storage root with a log. */
     boolean hadFileGroup(RaftGroupId id) throws IOException {
         Path root = lastRootOf(id).orElse(settingsOfRemoved(id).storageRoot());
-        return LogWitness.hasPosition(root) && StoredJournal.groupOf(root).equals(Optional.of(RaftIds.groupId(GroupBeside.idOf(id))));
+        return LogWitness.hasPosition(root)
+                && StoredJournal.groupOf(root).equals(Optional.of(RaftIds.groupId(GroupBeside.idOf(id))));
     }
 
     private static boolean isOf(RaftGroupId id, Description description) {
@@ -137,8 +137,8 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
         Set<GroupId> own = Set.of(RaftIds.groupId(id), RaftIds.groupId(GroupBeside.idOf(id)));
         Optional<GroupId> other = StoredJournal.groupOf(named).filter(group -> !own.contains(group));
         if (other.isPresent()) {
-            throw new IOException("The storage root " + named + " of " + id + " belongs to another group, " + other.get()
-                    + ". Nothing was deleted. Mount the removed group's own volume there, and try again");
+            throw new IOException("The storage root " + named + " of " + id + " belongs to another group, "
+                    + other.get() + ". Nothing was deleted. Mount the removed group's own volume there, and try again");
         }
         return Optional.of(named);
     }

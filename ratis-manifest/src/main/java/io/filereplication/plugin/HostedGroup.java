@@ -1,6 +1,5 @@
 package io.filereplication.plugin;
 
-import io.filereplication.disk.RootDeletion;
 import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
@@ -16,6 +15,7 @@ import io.filereplication.beside.Referral;
 import io.filereplication.beside.Referrals;
 import io.filereplication.beside.Replica;
 import io.filereplication.beside.Step;
+import io.filereplication.disk.RootDeletion;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;

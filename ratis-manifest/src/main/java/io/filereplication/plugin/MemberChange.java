@@ -74,8 +74,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A voter that the status reports as {@code member_too_old} counts as silent.
  *
- * <p>A file group that {@linkplain FileReplicationPlugin.Builder#followMembers follows the application's group} takes
- * these steps by itself. It rejects a change that contradicts that group, unless the change is forced.
+ * <p>A file group that {@linkplain FileReplicationPlugin.Builder#followMembers(boolean) follows the application's
+ * group} takes these steps by itself. It rejects a change that contradicts that group, unless the change is forced.
  *
  * <p>A voter whose filter excludes a file does not count as a copy. If the filters allow a file on fewer than half of
  * the voters, you need {@link #force} to remove a voter that has it, and a new voter is added only when all others are
@@ -312,7 +312,8 @@ public final class MemberChange {
             throw new MemberChangeException(
                     Kind.INVALID,
                     "The files follow the members of the application's group, and would undo this change of " + member
-                            + ". Nothing was changed. Make the change in that group (setConfiguration)");
+                            + ". Nothing was changed. Make the change in that group (setConfiguration). A program that"
+                            + " changes the file group itself calls followMembers(false) on the builder of each member");
         }
     }
 

@@ -198,7 +198,9 @@ public final class DiskProbe {
         return isRootConfirmed;
     }
 
-    /** Like {@link #isRootConfirmed}, but probes first if necessary, because the next probe may be due later. Blocks. */
+    /**
+     * Like {@link #isRootConfirmed}, but probes first if necessary, because the next probe may be due later. Blocks.
+     */
     public boolean confirmRoot() {
         if (!isRootConfirmed) {
             probe();

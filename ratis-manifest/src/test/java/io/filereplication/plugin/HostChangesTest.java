@@ -43,7 +43,6 @@ class HostChangesTest {
                 .setSecrets(ClusterSecrets.fromFile(member.data().resolve("secret")))
                 .shipSnapshots()
                 .tlsFromSecret()
-                .followMembers()
                 .build()) {
             GrpcConfigKeys.Server.servicesCustomizer(parameters)
                     .customize(neverStarted, EnumSet.allOf(GrpcServices.Type.class));

@@ -41,8 +41,7 @@ class WrongVolumeTest {
         assertThat(server.files(cluster.id()).awaitLocal(FilePath.of("own"), BOUND))
                 .succeedsWithin(BOUND);
         LocalCluster.deleteGroup(server.asRaftServer(), cluster.id());
-        await()
-                .atMost(BOUND)
+        await().atMost(BOUND)
                 .ignoreExceptions()
                 .untilAsserted(() -> LocalDisk.open(n1.files()).close());
     }

@@ -13,7 +13,9 @@ import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Holds the lock of a storage root that has no other file system below it, and empties that root. Each method blocks. */
+/**
+ * Holds the lock of a storage root that has no other file system below it, and empties that root. Each method blocks.
+ */
 public final class RootDeletion implements AutoCloseable {
     /** A file system has this directory at its top, and only root may read it. */
     private static final String LOST_AND_FOUND = "lost+found";
@@ -49,8 +51,11 @@ public final class RootDeletion implements AutoCloseable {
             return;
         }
         for (String line : new String(Files.readAllBytes(LINUX_MOUNTS), StandardCharsets.UTF_8).split("\n", -1)) {
-            String point = line.isEmpty() ? "" : ESCAPE.matcher(line.split(" ", 3)[1])
-                    .replaceAll(code -> Matcher.quoteReplacement(Character.toString(Integer.parseInt(code.group(1), 8))));
+            String point = line.isEmpty()
+                    ? ""
+                    : ESCAPE.matcher(line.split(" ", 3)[1])
+                            .replaceAll(code ->
+                                    Matcher.quoteReplacement(Character.toString(Integer.parseInt(code.group(1), 8))));
             if (point.startsWith(root + "/")) {
                 throw mounted(point, root);
             }
@@ -85,7 +90,8 @@ public final class RootDeletion implements AutoCloseable {
         }
         DurableFiles.LOCAL.sync(root);
         Path own = root.resolve(Names.OWN);
-        for (Path entry : entriesExcept(own, Path.of(LocalDisk.LOCK).getFileName().toString())) {
+        for (Path entry :
+                entriesExcept(own, Path.of(LocalDisk.LOCK).getFileName().toString())) {
             Trees.delete(entry);
         }
         Files.deleteIfExists(root.resolve(LocalDisk.LOCK));

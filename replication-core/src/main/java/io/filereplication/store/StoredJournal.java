@@ -1,6 +1,5 @@
 package io.filereplication.store;
 
-import java.util.Optional;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.GroupId;
@@ -16,6 +15,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
