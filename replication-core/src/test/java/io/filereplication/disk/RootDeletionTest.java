@@ -2,6 +2,7 @@ package io.filereplication.disk;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import java.io.IOException;
@@ -29,6 +30,38 @@ class RootDeletionTest {
             assertThatIOException()
                     .isThrownBy(() -> RootDeletion.requireOneDevice(root))
                     .withMessageContaining("is mounted at " + below);
+        } finally {
+            assertThat(run("umount", "--lazy", below.toString())).isTrue();
+        }
+    }
+
+    @Test
+    void theLockExcludesANodeInBothDirections() throws Exception {
+        Files.createDirectory(root.resolve("lost+found"));
+        Files.writeString(root.resolve("file"), "bytes");
+        try (LocalDisk unused = LocalDisk.open(root)) {
+            assertThatIOException().isThrownBy(() -> RootDeletion.begin(root)).withMessageContaining("is in use");
+        }
+
+        try (RootDeletion deletion = RootDeletion.begin(root)) {
+            assertThatThrownBy(() -> LocalDisk.open(root)).hasMessageContaining("is in use");
+            deletion.deleteContent();
+        }
+
+        assertThat(root.toFile().list()).containsExactly("lost+found");
+    }
+
+    @Test
+    @Tag("root")
+    @EnabledOnOs(OS.LINUX)
+    void theListOfMountsRevealsABindMount(@TempDir Path source) throws Exception {
+        LocalDisk.open(root).close();
+        Path below = Files.createDirectories(root.resolve("a/mount point"));
+        assumeTrue(run("mount", "--bind", source.toString(), below.toString()), "only root can mount");
+        try {
+            assertThatIOException()
+                    .isThrownBy(() -> RootDeletion.begin(root))
+                    .withMessageContaining("is mounted at " + below.toRealPath());
         } finally {
             assertThat(run("umount", "--lazy", below.toString())).isTrue();
         }
