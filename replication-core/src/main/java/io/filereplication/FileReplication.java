@@ -321,11 +321,11 @@ public interface FileReplication {
     /**
      * Completes when a verified copy of {@code path} is on this node's disk, and {@link #open(FileEntry)} accepts it.
      * The file then has its path below the storage root, unless a later change or another program has replaced or
-     * deleted it. On a node that lags, the plain path can still pass through an earlier change afterwards, so use
-     * {@link #open(FileEntry)} or {@link #link} to read exactly this version. This node pulls the file before those
-     * that nobody waits for, and hashes it again if another program has touched it. Fails with
-     * {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with {@link ChangeRefusedException} if
-     * the file is missing on a node that has left the group. Closing the node cancels the future.
+     * deleted it. The path never shows an older version afterwards. Use {@link #open(FileEntry)} or {@link #link} to
+     * read exactly this version. This node pulls the file before those that nobody waits for, and hashes it again if
+     * another program has touched it. Fails with {@link java.util.concurrent.TimeoutException} after {@code timeout},
+     * and with {@link ChangeRefusedException} if the file is missing on a node that has left the group. Closing the
+     * node cancels the future.
      */
     CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout);
 

@@ -37,7 +37,13 @@ class GroupHomesTest {
                 .selfNodeId(NodeId.of("n1"))
                 .group(RaftIds.groupId(owner))
                 .build();
-        Puller.open(config, new Manifest(owner), root, (peer, items) -> List.of(), (origin, path) -> List.of(), FileEvents.NONE)
+        Puller.open(
+                        config,
+                        new Manifest(owner),
+                        root,
+                        (peer, items) -> List.of(),
+                        (origin, path) -> List.of(),
+                        FileEvents.NONE)
                 .close();
         return new GroupHomes(home, id, settings -> settings).deletableRootOf(GroupSettings.of(id, root), List.of());
     }
