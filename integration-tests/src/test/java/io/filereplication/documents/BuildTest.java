@@ -195,7 +195,7 @@ class BuildTest {
     @CsvSource({
         "`SizingIT`, false",
         "`SizingIT.aLogEntryNeedsTheStatedHeap`, false",
-        "`RollingUpgradeIT.theNodesOfAnOldReleaseAreUpgradedInTurnAndGoBack`, false",
+        "`RollingUpgradeIT.aLostFileDoesNotBlockARemovalBesideAMemberOfTheNewestRelease`, false",
         "`RollingUpgradeIT.theNodesOfTheNewestReleaseAreUpgradedInTurnAndGoBack`, true",
         "`SizingIT` `GroupSimulationTest`, true",
         "`StoredDataTest`, true"
