@@ -197,7 +197,11 @@ class FileReplicationOfNodeTest extends FileReplicationContract {
             Files.writeString(directory.resolve("files/repaired/a"), "rot!");
             assertThat(files().verify(entry, 0)).isEqualTo(FileReplication.Verified.DAMAGED);
 
-            assertThat(put("repaired/a", "good")).isEqualTo(entry);
+            // A put would renew the entry, and so cause a new view by itself.
+            try (FileChange change = files().change();
+                    var copy = Files.newByteChannel(Files.writeString(outside.resolve("copy"), "good"))) {
+                assertThat(change.restore(entry, copy).commit()).containsExactly(entry);
+            }
 
             awaitView(views, "repaired/a", "good");
         }
