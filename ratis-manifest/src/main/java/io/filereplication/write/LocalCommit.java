@@ -9,6 +9,7 @@ import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.StorageException;
+import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.fetch.WriteQuorum.Need;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Change;
@@ -119,7 +120,7 @@ final class LocalCommit {
 
     // Set when SYNCING begins.
     private Change change;
-    private Need need;
+    private volatile Need need;
     /** Completes when the earlier writes of the change's paths are settled. */
     private CompletableFuture<Void> earlier;
     /** The paths for which this node counts as a holder. */
@@ -298,6 +299,12 @@ final class LocalCommit {
     /** The holders that this attempt needs. The combiner sends the requests. */
     Need need() {
         return need;
+    }
+
+    /** The progress of this attempt's quorum. Any thread may call this. */
+    WriteQuorum.Progress progress() {
+        Need current = need;
+        return current == null ? new WriteQuorum.Progress(0, 0) : node.writeQuorum().progress(current);
     }
 
     boolean hasCondition() {

@@ -1,5 +1,6 @@
 package io.filereplication.write;
 
+import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
@@ -383,6 +384,11 @@ final class LocalFileChange extends ChangeDraft {
     /** Lets the change count as under way, and fail when the node rejects calls. Idempotent. */
     void track() {
         pending.track(commit.result, commit::abort);
+    }
+
+    /** See {@link LocalCommit#progress}. */
+    WriteQuorum.Progress progress() {
+        return commit.progress();
     }
 
     /** See {@link LocalCommit#isRedundant}. */

@@ -1,5 +1,6 @@
 package io.filereplication.write;
 
+import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.FileChange;
@@ -80,6 +81,11 @@ public abstract class Writes implements FileReplication, AutoCloseable {
     public static boolean putFrom(FileChange change, FileEntry source, FilePath target, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
         return ((LocalFileChange) change).putFrom(source, target, attributes);
+    }
+
+    /** Returns how far the other members have received one of this node's changes. Never blocks. */
+    public static WriteQuorum.Progress progress(FileChange change) {
+        return ((LocalFileChange) change).progress();
     }
 
     @Override

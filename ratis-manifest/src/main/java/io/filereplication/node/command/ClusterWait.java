@@ -1,6 +1,11 @@
 package io.filereplication.node.command;
 
+import io.filereplication.FileChange;
+import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
+import io.filereplication.PrefixDigests;
+import io.filereplication.fetch.WriteQuorum.Progress;
+import io.filereplication.write.Writes;
 import io.filereplication.Problem.Code;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.plugin.ReplicatedGroup;
@@ -33,6 +38,7 @@ final class ClusterWait {
     private final ReplicatedGroup group;
     private final Conversation conversation;
     private String lastReason = "";
+    private long reportedBytes;
 
     ClusterWait(ReplicatedGroup group, Conversation conversation) {
         this.group = group;
@@ -52,6 +58,23 @@ final class ClusterWait {
         } catch (ExecutionException e) {
             throw FailureTranslator.of(e);
         }
+    }
+
+    /** Commits the change, and meanwhile reports the bytes that the other members have received. */
+    List<FileEntry> commit(FileChange change) throws InterruptedException, ExecutionException, IOException {
+        List<FileEntry> entries = await(change.commitAsync(), () -> report(Writes.progress(change)));
+        if (reportedBytes > 0) {
+            long unused = report(Writes.progress(change)); // completes the bar
+        }
+        return entries;
+    }
+
+    private long report(Progress progress) throws IOException {
+        if (progress.doneBytes() != reportedBytes && progress.totalBytes() > PrefixDigests.CHUNK_BYTES) {
+            reportedBytes = progress.doneBytes();
+            conversation.progress("replicating", progress.doneBytes(), progress.totalBytes(), true);
+        }
+        return progress.doneBytes();
     }
 
     /** Returns the result of {@code future}, which the cluster completes. */
