@@ -304,7 +304,9 @@ final class LocalCommit {
     /** The progress of this attempt's quorum. Any thread may call this. */
     WriteQuorum.Progress progress() {
         Need current = need;
-        return current == null ? new WriteQuorum.Progress(0, 0) : node.writeQuorum().progress(current);
+        return current == null
+                ? new WriteQuorum.Progress(0, 0)
+                : node.writeQuorum().progress(current);
     }
 
     boolean hasCondition() {

@@ -1,6 +1,5 @@
 package io.filereplication.write;
 
-import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
@@ -11,6 +10,7 @@ import io.filereplication.FileToHold;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.log.MemoryShortages;
 import io.filereplication.manifest.Change;
 import io.filereplication.store.PendingFile;

@@ -1,6 +1,5 @@
 package io.filereplication.write;
 
-import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.FileChange;
@@ -9,6 +8,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.Problem;
 import io.filereplication.StorageException;
+import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.log.Reasons;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
