@@ -20,9 +20,12 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import org.bouncycastle.asn1.ASN1InputStream;
-import org.bouncycastle.asn1.ASN1Sequence;
-import org.bouncycastle.asn1.pkcs.PrivateKeyInfo;
+import org.bouncycastle.asn1.ASN1Encodable;
+import org.bouncycastle.asn1.ASN1Integer;
+import org.bouncycastle.asn1.ASN1SequenceParser;
+import org.bouncycastle.asn1.ASN1StreamParser;
+import org.bouncycastle.asn1.DEROctetString;
+import org.bouncycastle.asn1.DERSequence;
 import org.bouncycastle.asn1.x509.AlgorithmIdentifier;
 import org.bouncycastle.asn1.x509.SubjectPublicKeyInfo;
 
@@ -111,18 +114,21 @@ public final class PemFiles {
         return KeyFactory.getInstance(certified.getAlgorithm()).generatePrivate(new PKCS8EncodedKeySpec(key));
     }
 
+    /** Parses only the first two fields, because Java reads some numbers that Bouncy Castle rejects. */
     private static byte[] asPkcs8(byte[] key, PublicKey certified) throws GeneralSecurityException {
-        try (ASN1InputStream in = new ASN1InputStream(key)) {
-            if (!(in.readObject() instanceof ASN1Sequence fields) || fields.size() < 2) {
+        try {
+            if (!(new ASN1StreamParser(key).readObject() instanceof ASN1SequenceParser fields)
+                    || !(fields.readObject() instanceof ASN1Integer)) {
                 throw new GeneralSecurityException("the key is malformed");
             }
             // Only in PKCS #8 does a sequence follow the version. The block's label can be wrong.
-            if (fields.getObjectAt(1) instanceof ASN1Sequence) {
+            if (fields.readObject() instanceof ASN1SequenceParser) {
                 return key;
             }
             AlgorithmIdentifier algorithm =
                     SubjectPublicKeyInfo.getInstance(certified.getEncoded()).getAlgorithm();
-            return new PrivateKeyInfo(algorithm, fields).getEncoded();
+            ASN1Encodable[] wrapped = {new ASN1Integer(0), algorithm, new DEROctetString(key)};
+            return new DERSequence(wrapped).getEncoded();
         } catch (IOException | IllegalArgumentException | IllegalStateException e) {
             throw new GeneralSecurityException("the key is malformed", e);
         }

@@ -11,7 +11,10 @@ import java.security.PrivateKey;
 import java.security.PublicKey;
 import java.security.Signature;
 import java.util.Arrays;
+import java.security.interfaces.RSAPrivateKey;
 import java.util.Base64;
+import java.util.HexFormat;
+import org.bouncycastle.asn1.pkcs.PrivateKeyInfo;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -70,6 +73,23 @@ class PemFilesTest {
 
         assertThat(PemFiles.key(block(Arrays.copyOf(key.getEncoded(), key.getEncoded().length + 3)), certified))
                 .isEqualTo(key);
+    }
+
+    /** Some tools give the numbers of an RSA key a fixed length. DER forbids that, but Java reads such a key. */
+    @Test
+    void aKeyWithLeadingZerosInANumberIsRead() throws Exception {
+        PublicKey certified = certified("rsa-key-and-certificate.pem");
+        RSAPrivateKey key = (RSAPrivateKey) PemFiles.key(text("rsa-key-and-certificate.pem"), certified);
+        byte[] pkcs1 = PrivateKeyInfo.getInstance(key.getEncoded()).getPrivateKey().getOctets();
+        HexFormat hex = HexFormat.of();
+        String numbers = hex.formatHex(pkcs1, 4, pkcs1.length);
+        String padded = numbers.replaceFirst("0203010001", "020400010001"); // the exponent 65537
+        assertThat(padded).isNotEqualTo(numbers);
+
+        String text = block(hex.parseHex("3082" + hex.toHexDigits((short) (padded.length() / 2)) + padded));
+
+        assertThat(((RSAPrivateKey) PemFiles.key(text, certified)).getPrivateExponent())
+                .isEqualTo(key.getPrivateExponent());
     }
 
     @Test
