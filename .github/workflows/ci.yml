@@ -35,7 +35,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # RollingUpgradeIT builds the commits of earlier releases.
+          fetch-depth: 0 # RollingUpgradeIT builds the commit of the last release.
           persist-credentials: false
 
       - uses: actions/setup-java@v5
@@ -44,12 +44,12 @@ jobs:
           java-version: ${{ matrix.jdk }}
           cache: maven
 
-      - name: Cache the jars of earlier releases
+      - name: Cache the jar of the last release
         if: matrix.stage == 'integration'
         uses: actions/cache@v5
         with:
           path: integration-tests/target/released-*
-          # The POM names their commits.
+          # The POM names its commit.
           key: released-${{ matrix.jdk }}-${{ env.ALL }}-${{ hashFiles('integration-tests/pom.xml', 'ratis-manifest/src/test/released/build.sh') }}
 
       # A campaign with a number of minutes takes its first seed from the clock.

@@ -49,8 +49,7 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "No member has the bytes of some files"}
       - alert: FilesLate
-        # Nodes of older releases have only the second metric.
-        expr: file_replication_stale_seconds > 900 or file_replication_oldest_missing_age_seconds > 900
+        expr: file_replication_stale_seconds > 900
         labels: {severity: critical}
         annotations: {summary: "The files of {{ $labels.node }} are more than 15 minutes behind"}
       - alert: ManifestStopped

@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * 96 bytes of heap per MiB of file.
  */
 public final class PrefixDigests {
-    /** Chunk size in bytes, fixed by protocol version 1. Only the last chunk of a file is shorter. */
+    /** Chunk size in bytes, fixed by the wire protocol. Only the last chunk of a file is shorter. */
     public static final int CHUNK_BYTES = 1 << 20;
 
     /** Size of the blocks that a read verifies. Only the last block of a file is shorter. */

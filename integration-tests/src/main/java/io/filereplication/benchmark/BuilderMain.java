@@ -26,7 +26,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * An application's server with many groups, from Ratis's builder or from ours: {@code BuilderMain DIRECTORY bare|files
  * SELF PEER...}. The commands are {@code add GROUP}, {@code leaderless GROUPS}, {@code unready GROUPS} and
- * {@code threads}. Uses only the API of 0.7.0.
+ * {@code threads}. It must also run with the last release.
  */
 final class BuilderMain {
     private final List<RaftPeer> peers;

@@ -32,8 +32,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A Ratis server with many groups: {@code GroupsMain DIRECTORY bare|files SELF PEER...}. The commands are {@code add
- * GROUP}, {@code use GROUP}, {@code sockets}, and {@code cpu}, which returns nanoseconds. Uses only the API of 0.4.0,
- * and needs Linux.
+ * GROUP}, {@code use GROUP}, {@code sockets}, and {@code cpu}, which returns nanoseconds. It needs Linux, and must also
+ * run with the last release.
  */
 final class GroupsMain {
     /** The second size opens the connections for large files. */

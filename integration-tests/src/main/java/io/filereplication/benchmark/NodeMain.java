@@ -30,7 +30,7 @@ final class NodeMain {
     /** If this environment variable is set, the node uses TLS from the secret. */
     static final String TLS = "BENCHMARK_TLS";
 
-    /** This environment variable has the node's site. Release 0.4.0 ignores the setting. */
+    /** This environment variable has the node's site. */
     static final String SITE = "BENCHMARK_SITE";
 
     private static final String LOOPBACK = "127.0.0.1";

@@ -48,8 +48,8 @@ import org.slf4j.LoggerFactory;
  * </pre>
  *
  * <p>The key {@code confirmed} is {@link GroupRecord#hasOwnedFiles}, and {@code unchecked} marks a record that may be
- * outdated. Release 0.7.0 knows only the first four keys, and drops the others when it writes the file. It also reads
- * the marker {@code <group>.joined}, so that part of the record stays a file of its own.
+ * outdated. A file of release 0.7.0 has only the first four keys. The marker {@code <group>.joined} is a part of the
+ * record too, and stays a file of its own, because release 1.3.0 reads it there.
  */
 public final class RecordFormat {
     private static final Logger LOG = LoggerFactory.getLogger(RecordFormat.class);

@@ -15,8 +15,6 @@ import org.jspecify.annotations.Nullable;
  *   n1=host1.example:6001:6002
  *   n1=[::1]:6001:6002
  * </pre>
- *
- * <p>A member has no role here, because releases 0.1.0 and 0.2.0 could not parse one.
  */
 public final class PeerText {
     private static final String FORM = "write ID=HOST:RAFT_PORT:DATA_PORT, such as n1=127.0.0.1:6001:6002";

@@ -59,7 +59,7 @@ public record PeerDiscovery(LocalServer local, AddressBook addresses, Consumer<R
     static String reachable(String reported, RaftPeer peer, Predicate<String> canResolve) throws IOException {
         if (reported.isEmpty()) {
             throw new IOException("it is still starting, or runs without the plugin."
-                    + " If this lasts, start it with this release, or pass its address to setDataStreamAddresses of"
+                    + " If this lasts, start it with the plugin, or pass its address to setDataStreamAddresses of"
                     + " the plugin's builder");
         }
         String host = RaftIds.host(reported);

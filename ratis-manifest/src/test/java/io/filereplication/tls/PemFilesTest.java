@@ -10,8 +10,8 @@ import java.security.GeneralSecurityException;
 import java.security.PrivateKey;
 import java.security.PublicKey;
 import java.security.Signature;
-import java.util.Arrays;
 import java.security.interfaces.RSAPrivateKey;
+import java.util.Arrays;
 import java.util.Base64;
 import java.util.HexFormat;
 import org.bouncycastle.asn1.pkcs.PrivateKeyInfo;
@@ -80,7 +80,8 @@ class PemFilesTest {
     void aKeyWithLeadingZerosInANumberIsRead() throws Exception {
         PublicKey certified = certified("rsa-key-and-certificate.pem");
         RSAPrivateKey key = (RSAPrivateKey) PemFiles.key(text("rsa-key-and-certificate.pem"), certified);
-        byte[] pkcs1 = PrivateKeyInfo.getInstance(key.getEncoded()).getPrivateKey().getOctets();
+        byte[] pkcs1 =
+                PrivateKeyInfo.getInstance(key.getEncoded()).getPrivateKey().getOctets();
         HexFormat hex = HexFormat.of();
         String numbers = hex.formatHex(pkcs1, 4, pkcs1.length);
         String padded = numbers.replaceFirst("0203010001", "020400010001"); // the exponent 65537

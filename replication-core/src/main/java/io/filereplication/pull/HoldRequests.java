@@ -65,10 +65,7 @@ final class HoldRequests {
      * meanwhile.
      */
     private static final long MAX_BYTES_IN_REQUEST = 16 << 10;
-    /**
-     * A put is remembered this long after its last request. With protocol version 1, a later put may be mistaken for
-     * it.
-     */
+    /** A put is remembered this long after its last request. */
     private static final Duration WAIT_TIMEOUT = Duration.ofMinutes(5);
 
     private final PullParts parts;

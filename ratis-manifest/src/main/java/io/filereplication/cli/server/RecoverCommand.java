@@ -51,8 +51,7 @@ import picocli.CommandLine.Option;
                     + " changes, and may list deleted files as missing. If the Raft directory is gone, create an empty"
                     + " one. That directory needs space for one snapshot.",
             "If the command is killed, repeat it. Otherwise the next start either uses the old log or"
-                    + " completes the recovery; the command without --force tells you which. An older release does not"
-                    + " start in this state.",
+                    + " completes the recovery; the command without --force tells you which.",
             "The JSON fields are node, history, last_term, last_index, commit_index, files_index, members, files,"
                     + " bytes, missing_files, missing (the first 1,000 paths), warnings, recovered and old_log."
         },
