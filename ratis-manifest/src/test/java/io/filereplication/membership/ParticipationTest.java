@@ -167,8 +167,11 @@ final class ParticipationTest {
 
     /** The response of a member that has the log and a leader. */
     private static NodeStatusProto.Builder member(String... voterIds) {
-        NodeStatusProto.Builder reply =
-                NodeStatusProto.newBuilder().setId("n2").setLeader("n2").setHistory(HISTORY.toString());
+        NodeStatusProto.Builder reply = NodeStatusProto.newBuilder()
+                .setId("n2")
+                .setCommittedIndex(1)
+                .setLeader("n2")
+                .setHistory(HISTORY.toString());
         for (String id : voterIds) {
             reply.addMembers(MemberProto.newBuilder().setId(id));
         }
@@ -354,10 +357,10 @@ final class ParticipationTest {
         assertThat(node.standing().kind()).isEqualTo(Kind.ABSENT);
         assertVotes(false);
 
-        // A node without initial members stays ABSENT if the sender reports no history.
+        // A node without initial members stays ABSENT if the sender reports neither entries nor a history.
         enrollment = enrollment(N1);
         start(-1);
-        response = member("n1", "n2").clearHistory();
+        response = member("n1", "n2").clearCommittedIndex().clearHistory();
         assertThat(accepts(Rpc.Type.REPLICATION)).isFalse();
         assertThat(node.standing().kind()).isEqualTo(Kind.ABSENT);
     }
