@@ -5,6 +5,7 @@ import io.filereplication.Problem.Code;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -13,14 +14,21 @@ import org.jspecify.annotations.Nullable;
  *
  * @param voters the number of voters, or 0 if no member knows them
  * @param answering the voters that replied
- * @param working the voters that lead or follow the leader, apply its log and have working disks; 0 if no leader
- *     replied
+ * @param working the voters that lead or follow the leader, apply its log, have working disks and are not too old; 0 if
+ *     no leader replied
  * @param failing the members that report that their writes fail
  * @param slow the voters whose reply is late, although their bytes arrive
  * @param removed the nodes that replied, but that the group has removed
+ * @param tooOld the voters that would work, but whose release is too old for another member
  */
 public record WriteOutlook(
-        int voters, int answering, int working, List<NodeId> failing, int slow, List<NodeId> removed) {
+        int voters,
+        int answering,
+        int working,
+        List<NodeId> failing,
+        int slow,
+        List<NodeId> removed,
+        List<NodeId> tooOld) {
     /** Judges the replies of all members. */
     public static WriteOutlook of(GroupOverview group) {
         List<NodeStatus> nodes = group.nodes().values().stream()
@@ -44,11 +52,14 @@ public record WriteOutlook(
         List<NodeStatus> answering = nodes.stream()
                 .filter(node -> voters.stream().anyMatch(voter -> voter.id().equals(node.id())))
                 .toList();
-        long working = answering.stream()
+        List<NodeId> fit = answering.stream()
                 .filter(node -> follows(node, leader) && group.late(node).isEmpty())
                 .filter(node -> !GroupOverview.reports(node, Code.DISK_FAILS)
                         && !GroupOverview.reports(node, Code.LOG_UNWRITABLE))
-                .count();
+                .map(NodeStatus::id)
+                .toList();
+        List<NodeId> tooOld =
+                fit.stream().filter(id -> isTooOld(id, nodes)).sorted().toList();
         List<NodeId> failing = nodes.stream()
                 .filter(node -> node.statistic(NodeHealth.WRITES_FAILING) > 0)
                 .map(NodeStatus::id)
@@ -61,7 +72,17 @@ public record WriteOutlook(
                         && leader.members().stream()
                                 .noneMatch(member -> member.id().equals(id)))
                 .toList();
-        return new WriteOutlook(voters.size(), answering.size(), (int) working, failing, (int) slow, removed);
+        return new WriteOutlook(
+                voters.size(), answering.size(), fit.size() - tooOld.size(), failing, (int) slow, removed, tooOld);
+    }
+
+    private static boolean isTooOld(NodeId member, List<NodeStatus> nodes) {
+        return nodes.stream()
+                .flatMap(node -> node.problemDetails().stream())
+                .filter(problem -> problem.code() == Code.MEMBER_TOO_OLD)
+                .flatMap(problem ->
+                        Stream.of(problem.facts().getOrDefault("members", "").split(",")))
+                .anyMatch(member.value()::equals);
     }
 
     private static boolean follows(NodeStatus node, @Nullable NodeStatus leader) {
@@ -105,7 +126,11 @@ public record WriteOutlook(
             return "may be writable; too few voters have replied in time";
         }
         if (working >= quorum() || (slow > 0 && !failing.isEmpty())) {
-            return "writes fail on " + failing.stream().map(NodeId::value).collect(Collectors.joining(", "));
+            return "writes fail on " + names(failing);
+        }
+        if (working + tooOld.size() >= quorum()) {
+            return "writes fail on the upgraded nodes, because they need " + names(tooOld)
+                    + ", whose release is too old";
         }
         String reason;
         if (voters == 0) {
@@ -118,5 +143,9 @@ public record WriteOutlook(
             reason = working == 0 ? "there is no leader" : "too few voters follow the leader";
         }
         return "writes have stopped: " + reason;
+    }
+
+    private static String names(List<NodeId> members) {
+        return members.stream().map(NodeId::value).collect(Collectors.joining(", "));
     }
 }

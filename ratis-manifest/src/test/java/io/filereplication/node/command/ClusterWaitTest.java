@@ -31,11 +31,12 @@ class ClusterWaitTest {
 
     @Test
     void aVoterWhoseBytesArriveIsOnlyLate() {
-        assertThat(ClusterWait.reason(new WriteOutlook(3, 2, 2, List.of(), 1, List.of()), List.of(N3), true, false))
+        assertThat(ClusterWait.reason(
+                        new WriteOutlook(3, 2, 2, List.of(), 1, List.of(), List.of()), List.of(N3), true, false))
                 .endsWith(": n3 does not answer in time");
     }
 
     private static WriteOutlook replying(int voters) {
-        return new WriteOutlook(3, voters, voters, List.of(), 0, List.of());
+        return new WriteOutlook(3, voters, voters, List.of(), 0, List.of(), List.of());
     }
 }
