@@ -4,11 +4,14 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.fetch.FetchException;
+import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.MemberLog;
+import io.filereplication.status.NodeStatus;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.function.Supplier;
@@ -76,8 +79,19 @@ public final class OldMembers {
     }
 
     /** Returns true if the member was too old when it last replied. */
-    public boolean contains(NodeId member) {
+    boolean contains(NodeId member) {
         return verdicts.get(member) == Verdict.TOO_OLD;
+    }
+
+    /**
+     * Replaces the replies of old members with silence. Such a member may omit what speaks against a change of the
+     * voters, such as a doubt about its storage root.
+     */
+    public Map<NodeId, MemberAnswer<NodeStatus>> asSilent(Map<NodeId, MemberAnswer<NodeStatus>> replies) {
+        Map<NodeId, MemberAnswer<NodeStatus>> counted = new TreeMap<>(replies);
+        counted.replaceAll((member, reply) ->
+                contains(member) ? new MemberAnswer.Silent<>("its release is too old: upgrade it") : reply);
+        return counted;
     }
 
     public Optional<Problem> problem() {

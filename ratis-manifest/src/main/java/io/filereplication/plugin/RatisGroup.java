@@ -266,11 +266,7 @@ final class RatisGroup implements MemberChange.Group {
             replies.replaceAll((voter, reply) -> histories.isOther(voter)
                     ? new MemberAnswer.Silent<>("it belongs to another history of the group")
                     : reply);
-            // Such a voter may omit what speaks against a change, such as a doubt about its storage root.
-            replies.replaceAll((voter, reply) -> oldMembers.contains(voter)
-                    ? new MemberAnswer.Silent<>("its release is too old: upgrade it")
-                    : reply);
-            return replies;
+            return oldMembers.asSilent(replies);
         } catch (ExecutionException e) {
             throw new IllegalStateException("This never fails", e);
         }
