@@ -12,7 +12,6 @@ import java.util.Objects;
  */
 @Internal
 public record SnapshotOffer(SnapshotId id, Sha256 list, long listBytes, long totalBytes) {
-    @Internal
     public SnapshotOffer {
         Objects.requireNonNull(id, "id");
         Objects.requireNonNull(list, "list");

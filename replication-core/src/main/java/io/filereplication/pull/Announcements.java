@@ -47,7 +47,6 @@ public final class Announcements {
     private BooleanSupplier isRestart = () -> false;
 
     /** {@code executor} runs the calls of {@code events}. */
-    @Internal
     public Announcements(FileEvents events, Executor executor, NodeLog log) {
         this.events = events;
         this.executor = executor;

@@ -36,7 +36,6 @@ public record PullerHost(
         Scheduler scheduler,
         InstantSource wallClock,
         RandomGenerator random) {
-    @Internal
     public PullerHost {
         Objects.requireNonNull(opened, "opened");
         Objects.requireNonNull(isRestart, "isRestart");

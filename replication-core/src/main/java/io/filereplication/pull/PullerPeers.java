@@ -28,12 +28,10 @@ public record PullerPeers(
         @Nullable Routes routes,
         BufferLimits buffers) {
     /** Creates peers that are tried in the order of {@code resolver} alone. */
-    @Internal
     public PullerPeers(Fetcher fetcher, PeerResolver resolver, Membership membership) {
         this(fetcher, resolver, membership, null, BufferLimits.FULL);
     }
 
-    @Internal
     public PullerPeers {
         Objects.requireNonNull(fetcher, "fetcher");
         Objects.requireNonNull(resolver, "resolver");
