@@ -69,13 +69,12 @@ final class LocalWaiters {
     }
 
     /**
-     * Completes the waiters for the version of {@code entry} and for older versions. A reader goes on waiting while the
-     * path may return to an earlier state.
+     * Completes the waiters for the version of {@code entry} and for older versions, unless the path may still return
+     * to an earlier state.
      */
     void arrived(FileEntry entry) {
         for (Waiter waiter : waitersOf(entry.path())) {
-            boolean isNewEnough = !waiter.atLeast().isAfter(entry.contentLsn());
-            if (isNewEnough && (waiter.put() != null || !mayBeUndone.test(entry))) {
+            if (!waiter.atLeast().isAfter(entry.contentLsn()) && !mayBeUndone.test(entry)) {
                 complete(waiter, entry);
             }
         }

@@ -77,7 +77,7 @@ class PullerChangesTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void awaitLocalWaitsWhileAnEarlierChangeCanStillReplaceOrRemoveTheFile(boolean removes) {
+    void readersAndPutsWaitWhileAnEarlierChangeCanStillReplaceOrRemoveTheFile(boolean removes) {
         FilePath slow = FilePath.of("slow");
         change("first", List.of(LATEST));
         node.fetcher.withheld.addAll(List.of(INDEX, slow));
@@ -88,16 +88,17 @@ class PullerChangesTest {
         }
         FileEntry again = change("first", List.of(LATEST, slow)).get(0);
 
-        CompletableFuture<FileEntry> local = node.puller.awaitLocal(LATEST, again.contentLsn());
+        List<CompletableFuture<FileEntry>> waits =
+                List.of(node.puller.awaitLocal(LATEST, again.contentLsn()), node.puller.awaitPut(again));
         node.puller.runCatchUp();
         node.run();
 
-        assertThat(local).isNotDone();
+        assertThat(waits).noneMatch(CompletableFuture::isDone);
         arrives(INDEX);
         assertThat(node.files.read(LATEST)).isEqualTo(removes ? null : content("second"));
-        assertThat(local).isNotDone();
+        assertThat(waits).noneMatch(CompletableFuture::isDone);
         arrives(slow);
-        assertThat(local).isCompletedWithValue(again);
+        assertThat(waits).allSatisfy(wait -> assertThat(wait).isCompletedWithValue(again));
         node.assertHere(again);
     }
 
