@@ -117,28 +117,22 @@ record RatesBenchmark(Workspace workspace, Report report, boolean quick) {
     private void fetches(Path jar) throws Exception {
         Path ourDirectory = workspace.onDisk("ours");
         Path otherDirectory = workspace.onDisk("released");
-        try (NodeGroup ours = NodeGroup.start(workspace, ourDirectory, 3);
-                NodeGroup released = Workspace.withJar(jar, () -> NodeGroup.start(workspace, otherDirectory, 3))) {
+        try (NodeGroup ours = NodeGroup.start(workspace, ourDirectory, 2);
+                NodeGroup released = Workspace.withJar(jar, () -> NodeGroup.start(workspace, otherDirectory, 2))) {
             Pair<NodeGroup> builds = new Pair<>(ours, released);
             compare("fetch_64m", ">= 0.9", builds, build -> fetch(build, FileTree.of(1, LARGE_BYTES)));
             compare("fetch_2m", ">= 0.9", builds, build -> fetch(build, FileTree.of(16, 2 << 20)));
         }
     }
 
-    /** The leader registers a tree while the others pause, and these then fetch it one after another. */
+    /** The leader registers a tree while the other node pauses, and that node then fetches it. */
     private static double fetch(NodeGroup nodes, FileTree tree) throws IOException {
         String name = "tree-" + System.nanoTime();
-        for (ChildNode node : nodes.others()) {
-            node.pause();
-        }
+        nodes.other().pause();
         tree.write(nodes.leader().files().resolve(name));
         nodes.leader().register(name);
-        long begun = System.nanoTime();
-        for (ChildNode node : nodes.others()) {
-            long unused = node.resumeNanos();
-            unused = node.publishedNanos(tree.files());
-        }
-        return (double) tree.bytes() / (System.nanoTime() - begun);
+        long begun = nodes.other().resumeNanos();
+        return (double) tree.bytes() / (nodes.other().publishedNanos(tree.files()) - begun);
     }
 
     /** The first rounds warm the nodes up. */
