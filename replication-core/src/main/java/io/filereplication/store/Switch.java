@@ -145,8 +145,8 @@ final class Switch {
         final Seen seen;
         /** The published file, or null if another program wrote the file. */
         final @Nullable PublishedFile ours;
-        /** True if a new file is renamed over this one. */
-        final boolean replaced;
+        /** The new file that is renamed over this one, or null. */
+        final @Nullable PublishedFile successor;
         /** The target in {@code kept/} if the file must be moved, because it cannot be linked. Otherwise null. */
         @Nullable
         String moveTo;
@@ -156,11 +156,11 @@ final class Switch {
         /** True if the file was unlinked even though its replacement could not be published. */
         boolean isUnlinked;
 
-        Old(String name, Seen seen, @Nullable PublishedFile ours, boolean replaced) {
+        Old(String name, Seen seen, @Nullable PublishedFile ours, @Nullable PublishedFile successor) {
             this.name = name;
             this.seen = seen;
             this.ours = ours;
-            this.replaced = replaced;
+            this.successor = successor;
         }
 
         @Nullable
@@ -260,7 +260,7 @@ final class Switch {
             if (known == null) {
                 Seen seen = disk.stat(directory);
                 if (seen != null && seen.isFile()) {
-                    inTheWay.add(new Old(directory, seen, former.find(FilePath.of(directory), seen), false));
+                    inTheWay.add(new Old(directory, seen, former.find(FilePath.of(directory), seen), null));
                 } else if (seen != null && seen.kind() == Disk.Kind.OTHER) {
                     throw inTheWay(directory, path);
                 }
@@ -286,7 +286,7 @@ final class Switch {
             case FILE -> {
                 file.isAlreadyAtPath = file.file.isStill(seen);
                 if (!file.isAlreadyAtPath) {
-                    inTheWay.add(new Old(path.value(), seen, former.find(path, seen), true));
+                    inTheWay.add(new Old(path.value(), seen, former.find(path, seen), file.file));
                 }
             }
             case DIRECTORY, OTHER -> findFiles(path.value(), path, inTheWay, above);
@@ -302,7 +302,7 @@ final class Switch {
                     name + " has a name that is not UTF-8, and blocks " + path + ": move it away");
         } else if (seen != null && seen.isFile()) {
             FilePath other = pathOf(name);
-            files.add(new Old(name, seen, other == null ? null : former.find(other, seen), false));
+            files.add(new Old(name, seen, other == null ? null : former.find(other, seen), null));
         } else if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {
             above.add(name);
             for (String below : disk.list(name)) {
@@ -348,7 +348,7 @@ final class Switch {
             Seen seen = statExactly(path);
             PublishedFile ours = seen != null && seen.isFile() ? former.find(path, seen) : null;
             if (seen != null && ours != null) {
-                old.put(path.value(), new Old(path.value(), seen, ours, false));
+                old.put(path.value(), new Old(path.value(), seen, ours, null));
             } else if (seen != null && !old.containsKey(path.value())) {
                 others.put(path, seen);
             }
@@ -387,7 +387,7 @@ final class Switch {
         // No file may be skipped in a multi-file change. The same applies if an old file must be moved away first,
         // because skipping its replacement would leave the path empty.
         boolean isIndivisible = (isAtomic && given.size() + taken.size() > 1)
-                || old.values().stream().anyMatch(file -> file.replaced && file.moveTo != null);
+                || old.values().stream().anyMatch(file -> file.successor != null && file.moveTo != null);
         if (isIndivisible) {
             revokeUnlessAllKept();
         }
@@ -567,10 +567,9 @@ final class Switch {
     private void keepOldFiles(boolean isRepeated) throws StorageException {
         for (Old file : old.values()) {
             String keptName = file.ours == null ? kept.freeName(file.seen.stamp()) : Names.of(file.ours.entry());
-            Given successor = file.ours == null && file.replaced ? givenAt(file.name) : null;
-            if (successor != null) {
+            if (file.ours == null && file.successor != null) {
                 // Before the rename, because the program that wrote the file may register its path at any moment.
-                kept.displaced(successor.file, keptName);
+                kept.displaced(file.successor, keptName);
             }
             // During crash recovery, do not replace an existing kept file: a later put may have stored and promised an
             // intact copy.
@@ -595,13 +594,6 @@ final class Switch {
         kept.sync();
     }
 
-    private @Nullable Given givenAt(String name) {
-        return given.stream()
-                .filter(file -> file.file.path().value().equals(name))
-                .findFirst()
-                .orElse(null);
-    }
-
     // Steps 3 and 4 of a switch: changing the published paths.
 
     /**
@@ -614,7 +606,7 @@ final class Switch {
         moveOldFiles();
         Set<String> pruned = new LinkedHashSet<>();
         for (Old file : old.values()) {
-            if (!file.replaced) {
+            if (file.successor == null) {
                 unlink(file);
                 pruned.add(Names.directoryOf(file.name));
             }
