@@ -133,7 +133,7 @@ public interface FileChange extends AutoCloseable {
      * large files, rename each one just before its call.
      *
      * @throws StorageException with {@link StorageException.Kind#CHANGED} if the file changes meanwhile, or if this
-     *     node has replaced it with the registered version. The message then names your file in
+     *     node has replaced it with a registered version that has other bytes. The message then names your file in
      *     {@code .filereplication/kept/}
      */
     FileChange register(FilePath path, Attributes attributes) throws StorageException, InterruptedException;

@@ -557,7 +557,7 @@ final class Puts {
                 disk.admitReaders(path.value());
                 hashed = hasher.hash(path.value(), in, 0);
             }
-            requireNotDisplaced(hashed.stamp());
+            requireNotDisplaced(hashed);
             // If an earlier fsync of the file has failed, only a copy can be trusted.
             hasFailedSync = foreign.hasFailedSync(path, hashed.stamp());
             if (!hasFailedSync) {
@@ -566,15 +566,24 @@ final class Puts {
             found = hashed;
         }
 
-        /** Throws if this node has put the file with this stamp in place of the one that the program means. */
-        private void requireNotDisplaced(FileStamp stamp) throws StorageException {
-            String name = kept.displacedBy(path, stamp);
-            if (name != null) {
+        /** Throws if this node has put the hashed file in place of the program's file, and their bytes differ. */
+        private void requireNotDisplaced(Hashed hashed) throws StorageException, InterruptedException {
+            String name = kept.displacedBy(path, hashed.stamp());
+            if (name != null && !hasSameBytes(Names.inKept(name), hashed)) {
                 throw new StorageException(
                         StorageException.Kind.CHANGED,
                         "This node has replaced your file " + path + " with the registered version, and has kept it as "
                                 + Names.inKept(name) + " below the storage root. Nothing was registered: move it back"
                                 + " and register it at once, or delete it");
+            }
+        }
+
+        private boolean hasSameBytes(String place, Hashed hashed) throws StorageException, InterruptedException {
+            Sha256 content = hashed.digests().whole();
+            try (Disk.Reader in = disk.read(place)) {
+                return in != null
+                        && in.stamp().sizeBytes() == hashed.stamp().sizeBytes()
+                        && hasher.hash(place, in, 0).digests().whole().equals(content);
             }
         }
 

@@ -77,6 +77,22 @@ final class LateRegistrationTest {
     }
 
     @Test
+    void aRegistrationDoesNotTakeOtherBytesOfTheSameSize() throws Exception {
+        fixture.pull(store, A.value(), bytes("OF THE PROGRAM"), 2);
+
+        assertRegistrationFails();
+    }
+
+    /** The replicas of an application produce the same file, and each registers it. */
+    @Test
+    void aRegistrationSucceedsIfTheFileOfAnotherMemberHasTheSameBytes() throws Exception {
+        fixture.pull(store, A.value(), OF_PROGRAM, 2);
+        assertThat(disk.bytes(keptName)).isEqualTo(OF_PROGRAM);
+
+        assertRegisters(OF_PROGRAM);
+    }
+
+    @Test
     void theProgramCanMoveItsFileBackAndRegisterIt() throws Exception {
         repair();
         assertRegistrationFails();
