@@ -10,6 +10,7 @@ import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.trash.TrashLimits;
@@ -768,6 +769,8 @@ final class Callers {
      * Nothing has noticed the damage so far, and only a scan deletes the bytes of failed puts. An operator does both.
      */
     private void repair() {
+        // No later scan follows, and a scan spares the files of a cancelled put until it has missed three reminders.
+        kernel.pause(3 * WriteQuorum.REMINDER_INTERVAL.toNanos());
         for (SimulatedNode node : world.nodes()) {
             Life life = running(node);
             kernel.spawn(
