@@ -112,10 +112,9 @@ spec:
             - --files=/files/node
             - --secrets=/secret/secret
             - -D=node.tls=secret
-            # --s3=0.0.0.0:9000 serves S3, without TLS. The Secret then needs the file s3-keys.
+            # kubernetes.md says how to enable S3.
             - --s3=off
             - -D=node.s3.keys=/secret/s3-keys
-            - -D=node.s3.insecure=true
           env:
             - name: HOSTNAME
               valueFrom:

@@ -61,6 +61,11 @@ class KubernetesManifestsTest {
     }
 
     @Test
+    void enablingS3DoesNotPassItsGuardUnseen() {
+        assertThat(manifests.container().getArgs()).noneMatch(argument -> argument.contains("node.s3.insecure"));
+    }
+
+    @Test
     void onlyOneNodeIsTakenAwayAtATime() {
         PodDisruptionBudget budget = manifests.only(PodDisruptionBudget.class);
 

@@ -49,7 +49,8 @@ final class BucketDomains {
 
     /** Returns true if the result of {@link #resolve} can depend on the buckets that exist. */
     boolean dependsOnBuckets(Request request) {
-        return nameOf(request.header("host")).endsWith(LOCALHOST);
+        String host = nameOf(request.header("host"));
+        return host.endsWith(LOCALHOST) || (domains.isEmpty() && host.contains("."));
     }
 
     /** Returns {@code request} with its bucket at the beginning of the path. */
@@ -64,14 +65,14 @@ final class BucketDomains {
             }
         }
         if (!host.endsWith(LOCALHOST)) {
-            return request;
+            return inPathStyle(request, host, isBucket);
         }
         String bucket = leadingBucket(host, isBucket);
         if (bucket == null && needsBucket(request)) {
             bucket = host.substring(0, host.indexOf('.'));
         }
         if (bucket == null) {
-            return request;
+            return inPathStyle(request, host, isBucket);
         }
         Request resolved = request.inBucket(bucket);
         Operation operation = Operation.of(resolved);
@@ -83,6 +84,26 @@ final class BucketDomains {
                     + " style");
         }
         return resolved;
+    }
+
+    /** Rejects a request whose host name means another bucket than its path, or would do so afterwards. */
+    private Request inPathStyle(Request request, String host, Predicate<String> isBucket) throws S3Exception {
+        String bucket = domains.isEmpty() ? leadingBucket(host, isBucket) : null;
+        if (bucket != null && !bucket.equals(request.bucket())) {
+            throw ambiguous(host, bucket);
+        }
+        if (host.startsWith(request.bucket() + ".")
+                && Operation.of(request) == Operation.CREATE_BUCKET
+                && !isBucket.test(request.bucket())) {
+            throw ambiguous(host, request.bucket());
+        }
+        return request;
+    }
+
+    private static S3Exception ambiguous(String host, String bucket) {
+        return Code.INVALID_REQUEST.because("The host name " + quote(host) + " can mean the bucket " + quote(bucket)
+                + ": add " + quote(host.substring(bucket.length() + 1)) + " to node.s3.domains, or set the client to"
+                + " path style. If " + quote(host) + " is the endpoint's own name, add that name instead");
     }
 
     /**

@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -16,6 +17,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -34,12 +36,15 @@ import org.slf4j.LoggerFactory;
  * buckets = sales, stock
  * </pre>
  *
- * <p>An unknown setting is an error, because a mistyped restriction would grant full access. Errors never quote the
- * file.
+ * <p>A profile with any mistake has no key, because a mistyped restriction would grant full access. Errors never quote
+ * the file.
  */
 final class KeysFile {
     private static final Logger LOG = LoggerFactory.getLogger(KeysFile.class);
     private static final int MAX_BYTES = 1 << 20;
+    /** A file may be missing for five seconds, for example while an editor replaces it. */
+    private static final int MAX_MISSING_READS = 5_000 / S3Endpoint.RELOAD_MILLIS;
+
     private static final int MIN_SECRET_CHARS = 16;
     private static final String ID = "aws_access_key_id";
     private static final String SECRET = "aws_secret_access_key";
@@ -63,57 +68,91 @@ final class KeysFile {
     private static final Pattern INVISIBLE = Pattern.compile("[\\p{Z}\\p{Cf}&&[^ \\ufeff]]");
 
     private final Path path;
-    private volatile Map<String, AccessKey> keys;
+    private volatile Parsed parsed;
     private String text;
     /** The text of the previous read, which may not be in use. */
     private String previous;
 
+    private long missingReads;
     private volatile @Nullable String problem;
 
-    /** Reads the file for the first time. */
+    /** Reads the file for the first time. Throws at any mistake. */
     KeysFile(Path path) throws IOException {
         this.path = path;
         this.text = read(path);
         this.previous = text;
         warnOfInvisible(text);
-        this.keys = parse(text, path.toString());
+        this.parsed = parse(text, path.toString());
+        if (!parsed.mistakes().isEmpty()) {
+            throw new IOException(parsed.mistakes().get(0));
+        }
     }
 
     @Nullable
     AccessKey get(String id) {
-        return keys.get(id);
+        return parsed.keys().get(id);
     }
 
     /**
-     * Reads the file again. If it has become invalid, the old keys stay in use. A new text is used when two reads have
-     * seen it, because a half-written profile can lack its restrictions. Blocks; only one thread may call this.
+     * Reads the file again. A new text is used when two reads have seen it, because a half-written profile can lack its
+     * restrictions. If the file cannot be read, the old keys stay in use, unless it stays missing. Blocks; only one
+     * thread may call this.
      */
     void reload() {
         try {
             String now = read(path);
+            missingReads = 0;
             if (!now.equals(previous)) {
                 previous = now;
                 warnOfInvisible(now);
                 return;
             }
             if (!now.equals(text)) {
-                keys = parse(now, path.toString());
-                text = now;
-                LOG.info("The S3 keys in {} were read again: {}", path, new TreeSet<>(keys.keySet()));
+                use(now);
             }
-            problem = null;
+            if (parsed.mistakes().isEmpty()) {
+                problem = null;
+            } else {
+                report("Each profile with a mistake has lost its S3 key. "
+                        + parsed.mistakes().get(0));
+            }
         } catch (IOException e) {
-            String why = e instanceof FileSystemException
-                    ? path + " is missing, or this user may not read it"
-                    : e.getMessage();
-            String sentence = "The file of S3 keys is rejected, so the old keys stay in use. " + why;
-            // The status page needs no key, so it gets no directory.
-            String shown = sentence.replace(path.toString(), String.valueOf(path.getFileName()));
-            if (!shown.equals(problem)) {
-                LOG.warn("{}", sentence);
-            }
-            problem = shown;
+            readFailed(e);
         }
+    }
+
+    private void readFailed(IOException failure) {
+        missingReads = failure instanceof NoSuchFileException ? missingReads + 1 : 0;
+        if (missingReads > MAX_MISSING_READS) {
+            if (!text.isEmpty()) {
+                use("");
+            }
+            report("All S3 keys are revoked, because " + path + " is missing");
+        } else {
+            String why = failure instanceof FileSystemException
+                    ? path + " is missing, or this user may not read it"
+                    : failure.getMessage();
+            report("The file of S3 keys is rejected, so the old keys stay in use. " + why);
+        }
+    }
+
+    private void use(String now) {
+        parsed = parse(now, path.toString());
+        text = now;
+        previous = now;
+        LOG.info(
+                "The S3 keys of {} are now {}",
+                path,
+                new TreeSet<>(parsed.keys().keySet()));
+    }
+
+    private void report(String sentence) {
+        // The status page needs no key, so it gets no directory.
+        String shown = sentence.replace(path.toString(), String.valueOf(path.getFileName()));
+        if (!shown.equals(problem)) {
+            LOG.warn("{}", sentence);
+        }
+        problem = shown;
     }
 
     /** The characters stay, because a client may have the same ones in its secret. */
@@ -161,10 +200,15 @@ final class KeysFile {
     /** A value without its quotes and its comment. */
     private record Setting(String value, int line) {}
 
-    /** Returns the keys by their ids. A file without profiles locks everybody out. */
-    static Map<String, AccessKey> parse(String text, String file) throws IOException {
-        Map<Integer, Map<String, Setting>> profilesByLine = new LinkedHashMap<>();
-        Map<String, Setting> profile = null;
+    /** The keys by their ids, and the first mistake of each profile that has no key. */
+    record Parsed(Map<String, AccessKey> keys, List<String> mistakes) {}
+
+    /** A file without profiles locks everybody out. */
+    static Parsed parse(String text, String file) {
+        // Both maps have the first line of a profile as their key.
+        Map<Integer, Map<String, Setting>> profiles = new LinkedHashMap<>();
+        Map<Integer, String> mistakes = new TreeMap<>();
+        int start = 0;
         int number = 0;
         // A file that was put together from other files can have a byte order mark anywhere.
         for (String line : text.replace(Utf8.BYTE_ORDER_MARK, "")
@@ -178,25 +222,38 @@ final class KeysFile {
             int equals = line.indexOf('=');
             String name = line.substring(0, Math.max(0, equals)).strip().toLowerCase(Locale.ROOT);
             String value = line.substring(equals + 1).strip();
+            Map<String, Setting> profile = profiles.get(start);
             if (PROFILE.matcher(line).matches()) {
-                profile = new HashMap<>();
-                profilesByLine.put(number, profile);
-            } else if (profile == null) {
-                throw wrong(number, file, "begin with a profile, such as [default]");
+                start = number;
+                profiles.put(start, new HashMap<>());
+            } else if (profile == null || (line.startsWith("[") && equals < 0)) {
+                start = number; // a mistyped heading is no mistake of the profile above it
+                profiles.put(start, new HashMap<>());
+                mistakes.put(start, at(number, file, "begin with a profile, such as [default]"));
             } else if (!SETTINGS.contains(name)) {
-                throw wrong(number, file, "write NAME = VALUE, with one of " + SETTINGS);
+                mistakes.putIfAbsent(start, at(number, file, "write NAME = VALUE, with one of " + SETTINGS));
             } else if (profile.put(name, new Setting(plain(value), number)) != null) {
-                throw wrong(number, file, "the profile has " + name + " twice, so remove one");
+                mistakes.putIfAbsent(start, at(number, file, "the profile has " + name + " twice, so remove one"));
             }
         }
         Map<String, AccessKey> keys = new HashMap<>();
-        for (Map.Entry<Integer, Map<String, Setting>> each : profilesByLine.entrySet()) {
-            Setting id = each.getValue().getOrDefault(ID, new Setting("", each.getKey()));
-            if (keys.put(id.value(), key(id, each.getValue(), each.getKey(), file)) != null) {
-                throw wrong(id.line(), file, "give each profile its own " + ID);
+        Set<String> ids = new HashSet<>();
+        profiles.forEach((line, profile) -> {
+            Setting id = profile.getOrDefault(ID, new Setting("", line));
+            boolean isUnique = ids.add(id.value());
+            try {
+                keys.put(id.value(), key(id, profile, line, file));
+            } catch (IOException e) {
+                mistakes.putIfAbsent(line, e.getMessage());
             }
-        }
-        return Map.copyOf(keys);
+            if (!isUnique) {
+                mistakes.putIfAbsent(line, at(id.line(), file, "give each profile its own " + ID));
+            }
+            if (mistakes.containsKey(line)) {
+                keys.remove(id.value()); // also that of an earlier profile, whose restrictions may differ
+            }
+        });
+        return new Parsed(Map.copyOf(keys), List.copyOf(mistakes.values()));
     }
 
     private static String plain(String value) {
@@ -240,6 +297,10 @@ final class KeysFile {
     }
 
     private static IOException wrong(int line, String file, String advice) {
-        return new IOException("Line " + line + " of " + file + ": " + advice);
+        return new IOException(at(line, file, advice));
+    }
+
+    private static String at(int line, String file, String advice) {
+        return "Line " + line + " of " + file + ": " + advice;
     }
 }

@@ -57,7 +57,7 @@ public final class S3Endpoint implements AutoCloseable {
     private static final int MAX_NETWORK_THREADS = 8;
     private static final int CLOSE_SECONDS = 10;
     private static final Duration DRAIN_TIMEOUT = Duration.ofSeconds(10);
-    private static final int RELOAD_MILLIS = 500;
+    static final int RELOAD_MILLIS = 500;
     private static final int SWEEP_MINUTES = 60;
 
     private final DirectMemory memory = DirectMemory.fitting(PlatformDependent.estimateMaxDirectMemory());
@@ -220,7 +220,7 @@ public final class S3Endpoint implements AutoCloseable {
 
         /**
          * Sets the host names of the endpoint, such as {@code s3.example.com}. {@code BUCKET.s3.example.com} then
-         * addresses a bucket, as most SDKs expect.
+         * addresses a bucket, as most SDKs expect. Without any name, a request is rejected if its host name begins with one bucket and its path with another.
          *
          * @throws IllegalArgumentException if an element is no host name
          */

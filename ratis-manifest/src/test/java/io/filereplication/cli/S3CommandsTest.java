@@ -134,7 +134,7 @@ class S3CommandsTest {
     void anInvalidFileOfKeysFailsTheCheck() throws Exception {
         Files.writeString(keys, KEYS + "acess = read");
         awaitStatus(ExitCode.NOT_WELL);
-        assertThat(fr("status").out()).contains("old keys stay in use", "Line 4 ");
+        assertThat(fr("status").out()).contains("lost its S3 key", "Line 4 ");
 
         Files.writeString(keys, KEYS);
         awaitStatus(ExitCode.OK);

@@ -396,7 +396,7 @@ class ConnectionLimitTest extends WithEndpoint {
     }
 
     @Test
-    void aRemovedKeyStopsWorkingAndAnInvalidFileChangesNothing() throws Exception {
+    void aRemovedKeyAndAProfileWithAMistakeStopWorking() throws Exception {
         KeysFile keys = new KeysFile(s3.keys);
         for (String wrong : List.of(
                 "acess = read",
@@ -404,17 +404,22 @@ class ConnectionLimitTest extends WithEndpoint {
                 "buckets =",
                 "buckets = logs-*",
                 "buckets = # none",
+                "access = read\naccess = write",
                 Fixture.SECRET,
                 Fixture.profile("new", ""))) {
-            Files.writeString(s3.keys, Fixture.profile("new", wrong));
+            Files.writeString(
+                    s3.keys,
+                    Fixture.profile("before", "") + Fixture.profile("new", wrong) + Fixture.profile("after", ""));
             assertThatThrownBy(() -> new KeysFile(s3.keys))
                     .hasMessageContaining("Line ")
                     .hasMessageNotContaining(Fixture.SECRET);
             keys.reload();
             keys.reload();
-            assertThat(keys.get("owner")).isNotNull();
+            assertThat(List.of("owner", "before", "new", "after"))
+                    .filteredOn(id -> keys.get(id) != null)
+                    .containsExactly("before", "after");
             assertThat(keys.problem().orElseThrow())
-                    .contains("old keys", "Line ")
+                    .contains("lost its S3 key", "Line ")
                     .doesNotContain(directory.toString());
         }
         Files.writeString(s3.keys, Fixture.profile("new", ""));
@@ -464,8 +469,8 @@ class ConnectionLimitTest extends WithEndpoint {
         assertThat(List.of("stock", "spare", "old"))
                 .filteredOn(new KeysFile(s3.keys).get("b")::mayRead)
                 .containsExactly("stock", "spare");
-        assertThatThrownBy(() -> KeysFile.parse(Fixture.profile("a", "buckets = a*"), "keys"))
-                .hasMessageStartingWith("Line 4 ");
+        Files.writeString(s3.keys, Fixture.profile("a", "buckets = a*"));
+        assertThatThrownBy(() -> new KeysFile(s3.keys)).hasMessageStartingWith("Line 4 ");
     }
 
     @ParameterizedTest

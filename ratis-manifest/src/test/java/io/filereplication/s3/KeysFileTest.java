@@ -14,7 +14,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Files of keys that were copied from a web page or a word processor. */
+/** Files of keys that have mistakes, are missing, or were copied from a web page or a word processor. */
 class KeysFileTest {
     private static final String SECRET = "0123456789abcdef";
 
@@ -55,6 +55,61 @@ class KeysFileTest {
         assertThat(new KeysFile(file).get("a").signingKey("scope")).isEqualTo(expected.signingKey("scope"));
         assertThat(warnings()).singleElement().asString().contains("Line 4 of " + file);
         assertThat(log.toString(UTF_8)).doesNotContain(SECRET);
+    }
+
+    private static void reload(KeysFile keys, int millis) {
+        for (int passed = 0; passed <= millis; passed += 500) {
+            keys.reload();
+        }
+    }
+
+    @Test
+    void aMistypedHeadingCostsOnlyItsOwnKey() throws Exception {
+        KeysFile keys = new KeysFile(write("aws_secret_access_key = " + SECRET));
+
+        write("aws_secret_access_key = " + SECRET + "\n"
+                + Fixture.profile("b", "").replace("]", "") + Fixture.profile("c", ""));
+        reload(keys, 2_000);
+
+        assertThat(List.of("a", "b", "c"))
+                .filteredOn(id -> keys.get(id) != null)
+                .containsExactly("a", "c");
+        assertThat(keys.problem().orElseThrow()).contains("Line 5 of s3-keys");
+    }
+
+    @Test
+    void aFileThatStaysMissingForFiveSecondsRevokesAllKeys() throws Exception {
+        KeysFile keys = new KeysFile(write("aws_secret_access_key = " + SECRET));
+        for (int absence = 0; absence < 2; absence++) {
+            keys.reload();
+            Files.delete(directory.resolve("s3-keys"));
+            reload(keys, 4_500);
+            assertThat(keys.get("a")).isNotNull();
+            write("aws_secret_access_key = " + SECRET);
+        }
+
+        keys.reload();
+        Files.delete(directory.resolve("s3-keys"));
+        reload(keys, 5_000);
+        assertThat(keys.get("a")).isNull();
+        assertThat(keys.problem().orElseThrow()).contains("revoked", "s3-keys is missing");
+
+        write("aws_secret_access_key = " + SECRET);
+        reload(keys, 500);
+        assertThat(keys.get("a")).isNotNull();
+        assertThat(keys.problem()).isEmpty();
+    }
+
+    @Test
+    void anotherErrorOfReadingKeepsTheKeysAndIsReported() throws Exception {
+        Path file = write("aws_secret_access_key = " + SECRET);
+        KeysFile keys = new KeysFile(file);
+
+        Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-r--r--"));
+        reload(keys, 10_000);
+
+        assertThat(keys.get("a")).isNotNull();
+        assertThat(keys.problem().orElseThrow()).contains("old keys stay in use", "chmod");
     }
 
     @Test

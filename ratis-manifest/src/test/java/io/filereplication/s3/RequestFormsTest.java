@@ -1,6 +1,7 @@
 package io.filereplication.s3;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FilePath;
@@ -8,6 +9,7 @@ import java.util.Base64;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -333,6 +335,56 @@ class RequestFormsTest extends WithEndpoint {
         restart(builder -> builder.setDomains(List.of("localhost")));
         assertThat(at("logs.2027.localhost", "PUT", "/").send().status()).isEqualTo(200);
         assertThat(send("HEAD", "/logs.2027").status()).isEqualTo(200);
+    }
+
+    @Test
+    void withoutDomainsAHostNameThatBeginsWithAnotherBucketIsRejected() throws Exception {
+        s3.write("logs/today", "of logs");
+        s3.write("stock/today", "of stock");
+
+        Call.Response put = at("sales.store.example:80", "PUT", "/logs/today")
+                .body("of sales")
+                .send();
+        Call.Response restricted = at("sales.store.example", "DELETE", "/stock/today")
+                .key("clerk", Fixture.SECRET)
+                .send();
+
+        assertThat(List.of(put.outcome(), restricted.outcome())).containsOnly("400 InvalidRequest");
+        assertThat(put.body()).contains("'store.example' to node.s3.domains", "path style", "own name");
+        assertThat(at("store.example", "GET", "/logs/today").send().body()).isEqualTo("of logs");
+        assertThat(at("stock.store.example", "GET", "/stock/today").send().body())
+                .isEqualTo("of stock");
+
+        restart(builder -> builder.setDomains(List.of("sales.store.example")));
+        s3.write("logs/today", "of logs");
+        assertThat(at("sales.store.example", "GET", "/logs/today").send().body())
+                .isEqualTo("of logs");
+    }
+
+    @Test
+    void aLaggingNodeLearnsTheBucketOfTheHostNameBeforeASmallPut() throws Exception {
+        s3.write("logs/today", "of logs");
+        s3.current = () -> {
+            assertThatCode(() -> s3.write("new/a", "")).doesNotThrowAnyException();
+            return CompletableFuture.completedFuture(null);
+        };
+
+        assertThat(at("new.store.example", "PUT", "/logs/today")
+                        .body("of new")
+                        .send()
+                        .status())
+                .isEqualTo(400);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"files.example.com", "files.localhost"})
+    void noBucketIsCreatedThatMakesTheHostNameAmbiguous(String host) throws Exception {
+        assertThat(at(host, "PUT", "/files").send().body()).contains("node.s3.domains");
+        assertThat(send("HEAD", "/files").status()).isEqualTo(404);
+        assertThat(at(host, "PUT", "/file").send().status()).isEqualTo(200);
+
+        restart(builder -> builder.setDomains(List.of(host)));
+        assertThat(at(host, "PUT", "/files").send().status()).isEqualTo(200);
     }
 
     @Test

@@ -11,7 +11,6 @@ import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.fuzz.FuzzTarget;
-import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -128,11 +127,8 @@ public final class S3Fuzz {
     }
 
     private static void keys(byte[] input) {
-        try {
-            KeysFile.parse(new String(input, UTF_8), "keys");
-        } catch (IOException e) {
-            assertThat(e).hasMessageStartingWith("Line ");
-        }
+        assertThat(KeysFile.parse(new String(input, UTF_8), "keys").mistakes())
+                .allMatch(mistake -> mistake.startsWith("Line "));
     }
 
     /** Accepted metadata comes back unchanged, and any stored text can be read. */
