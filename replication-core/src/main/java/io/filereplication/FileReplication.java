@@ -245,9 +245,9 @@ public interface FileReplication {
      * such as SQLite. Creates the hard link {@code target}, which stays valid until you delete it, even if the file is
      * replaced or deleted, or the node closes. Needs no leader, and does not wait for missing bytes.
      *
-     * <p>Never write to the link, because it shares its bytes with this node's copy. A deleted file uses disk space
-     * until you delete the link. The link is not fsynced, and a repair of the node's copy does not change it, so create
-     * it again after a restart.
+     * <p>The link is read-only, because it shares its bytes with this node's copy. A deleted file uses disk space until
+     * you delete the link. The link is not fsynced, and a repair of the node's copy does not change it, so create it
+     * again after a restart.
      *
      * @param target must not exist yet; in an existing directory outside the storage root, on the same mount
      * @return {@code target}
@@ -267,8 +267,8 @@ public interface FileReplication {
      * changes. Blocks until the files of that index are on this node. This node fetches them even if later changes
      * replace them, so writers need not pause.
      *
-     * <p>Never write to these files. Deleted files use disk space until you delete the directory. This node goes on
-     * publishing files while it makes the links.
+     * <p>The files are read-only, and {@code directory} gets the group and the access bits of the storage root. Deleted
+     * files use disk space until you delete the directory. This node goes on publishing files while it makes the links.
      *
      * <p>If a program has replaced a file below the storage root, the view may have to wait until that file is
      * registered, or until a scan has repaired the path.
@@ -297,7 +297,8 @@ public interface FileReplication {
      * first view.
      *
      * <p>The views are in a new subdirectory of {@code directory}, so several callers and processes may name the same
-     * one. This call deletes the subdirectories that killed processes have left there, and nothing else.
+     * one. This call deletes the subdirectories that killed processes have left there, and nothing else. If it creates
+     * {@code directory}, that directory gets the group and the access bits of the storage root.
      *
      * @param directory is created if necessary; outside the storage root, on the same mount
      * @throws StorageException if no directory can be created there

@@ -87,7 +87,7 @@ public interface FollowedViews extends AutoCloseable {
      * A file that is already open or mapped stays readable afterwards, and keeps its content and its disk space.
      */
     interface Lease extends AutoCloseable {
-        /** The view's directory. Each file has its complete path below it, with the prefix. Never write there. */
+        /** The view's directory. Each file has its complete path below it, with the prefix, and is read-only. */
         Path directory();
 
         /** The log index and the entries of the files. */

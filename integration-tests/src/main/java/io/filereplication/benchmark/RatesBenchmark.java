@@ -122,6 +122,7 @@ record RatesBenchmark(Workspace workspace, Report report, boolean quick) {
             Pair<NodeGroup> builds = new Pair<>(ours, released);
             compare("fetch_64m", ">= 0.9", builds, build -> fetch(build, FileTree.of(1, LARGE_BYTES)));
             compare("fetch_2m", ">= 0.9", builds, build -> fetch(build, FileTree.of(16, 2 << 20)));
+            compare("fetch_4k", ">= 0.95", builds, build -> fetch(build, FileTree.of(1_000, 4 << 10)));
         }
     }
 

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FilePath;
 import io.filereplication.pull.PullNumber;
+import io.filereplication.testing.Modes;
 import io.filereplication.wire.ClusterSecrets;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -183,7 +184,7 @@ class ReplicationIT {
         FileTime modified = Files.getLastModifiedTime(file);
         byte[] bytes = Files.readAllBytes(file);
         bytes[MIB + 50] ^= 1;
-        Files.write(file, bytes);
+        Files.write(Modes.writable(file), bytes);
         Files.setLastModifiedTime(file, modified);
     }
 

@@ -103,6 +103,7 @@ class OperationsIT {
                 until fr status --dir n2 --local | grep 'do not fit on this disk'; do sleep 1; done
                 """, "same archive/2020 n2; same archive/2021 n2\n"));
         around.put("A checksum does not match", List.of("""
+                chmod u+w n1/files/reports/small
                 printf x | dd of=n1/files/reports/small conv=notrunc
                 if cmp reports/small n1/files/reports/small; then exit 1; fi
                 """, "same reports/small n1\n"));

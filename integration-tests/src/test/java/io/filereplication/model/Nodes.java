@@ -15,6 +15,7 @@ import io.filereplication.node.command.ControlServer;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.s3.S3Endpoint;
+import io.filereplication.testing.Modes;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.net.InetAddress;
@@ -273,7 +274,7 @@ final class Nodes {
             }
         }
         FileTime time = Files.getLastModifiedTime(file);
-        try (RandomAccessFile out = new RandomAccessFile(file.toFile(), "rw")) {
+        try (RandomAccessFile out = new RandomAccessFile(Modes.writable(file).toFile(), "rw")) {
             out.seek(content.bytes().length / 2);
             out.write(~content.bytes()[content.bytes().length / 2]);
         }

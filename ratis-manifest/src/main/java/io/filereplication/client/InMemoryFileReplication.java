@@ -408,6 +408,7 @@ public class InMemoryFileReplication implements FileReplication {
         // Through open(FileEntry), so that a test which overrides that method sees this call too.
         try (OpenFile file = open(entry)) {
             copy(file, target);
+            Trees.makeReadOnly(target);
             return target;
         }
     }
@@ -428,7 +429,7 @@ public class InMemoryFileReplication implements FileReplication {
         }
     }
 
-    /** Writes copies of the files into the new {@code directory}. */
+    /** Writes read-only copies of the files into the new {@code directory}. */
     @Override
     public View view(String prefix, Path directory, Duration timeout) throws StorageException {
         Objects.requireNonNull(timeout, "timeout");
@@ -449,6 +450,7 @@ public class InMemoryFileReplication implements FileReplication {
                 Path target = Trees.createParents(directory, file.path().value(), directories);
                 Content content = Objects.requireNonNull(contents.get(file.path()));
                 Files.copy(content.bytes().newInput(), target);
+                Trees.makeReadOnly(target);
             }
         } catch (FileAlreadyExistsException e) {
             throw new StorageException(Trees.twin(e.getFile()), e);

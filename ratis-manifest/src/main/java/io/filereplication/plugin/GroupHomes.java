@@ -4,6 +4,7 @@ import io.filereplication.FilePath;
 import io.filereplication.GroupId;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.RootDeletion;
+import io.filereplication.disk.Trees;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.RaftDirectory;
@@ -184,7 +185,7 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
                             + " renamed (" + Reasons.of(e) + "). Stop this server, and move its content away",
                     e);
         }
-        Files.createDirectory(real);
+        Trees.createPrivate(real);
     }
 
     /** The directories that {@link #keepAsEarlier} has made of this storage root. */

@@ -17,7 +17,8 @@ import org.jspecify.annotations.Nullable;
  * The settings of one group. Begin with {@link #of}. Later versions may add settings, and keep this constructor.
  *
  * @param group the Raft group whose log contains the manifest. For {@code addGroupBeside}, the application's own group
- * @param storageRoot directory for the group's files; must not overlap with another group's or with the Raft directory
+ * @param storageRoot directory for the group's files; must not overlap with another group's or with the Raft directory.
+ *     A new one gets the mode 0700
  * @param filter selects the files that this node wants
  * @param events listener for changes of this node's files
  * @param resolver wraps the default order of peers, in which the origin comes first

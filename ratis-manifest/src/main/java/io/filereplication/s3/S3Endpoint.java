@@ -220,7 +220,8 @@ public final class S3Endpoint implements AutoCloseable {
 
         /**
          * Sets the host names of the endpoint, such as {@code s3.example.com}. {@code BUCKET.s3.example.com} then
-         * addresses a bucket, as most SDKs expect. Without any name, a request is rejected if its host name begins with one bucket and its path with another.
+         * addresses a bucket, as most SDKs expect. Without any name, a request is rejected if its host name begins with
+         * one bucket and its path with another.
          *
          * @throws IllegalArgumentException if an element is no host name
          */

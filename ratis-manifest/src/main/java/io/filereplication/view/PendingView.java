@@ -48,6 +48,7 @@ public final class PendingView implements AutoCloseable {
     private String obstacle = "";
     private boolean lacksSpace;
     private boolean checksLinks = true;
+    private boolean copiesRootAccess = true;
 
     private record Chosen(View view, PinnedFiles pinned) {}
 
@@ -64,6 +65,16 @@ public final class PendingView implements AutoCloseable {
      */
     public void skipLinkChecks() {
         checksLinks = false;
+    }
+
+    /** Gives the view the umask's mode instead of the root's, because the directory above it keeps other users out. */
+    public void skipRootAccess() {
+        copiesRootAccess = false;
+    }
+
+    /** Gives a directory that the caller has just created for its views the access of the storage root. */
+    public void copyRootAccess(Path directory) throws StorageException {
+        files.copyRootAccess(directory, Set.of(""));
     }
 
     /**
@@ -97,6 +108,9 @@ public final class PendingView implements AutoCloseable {
         }
         if (directory != null) {
             Set<String> created = new HashSet<>();
+            if (copiesRootAccess) {
+                files.copyRootAccess(directory, created);
+            }
             if (!link(now.view().files(), directory, created)) {
                 close();
                 return null;

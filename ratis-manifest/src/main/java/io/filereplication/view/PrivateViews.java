@@ -5,6 +5,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Trees;
 import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
+import io.filereplication.store.ViewStore;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.channels.FileChannel;
@@ -65,10 +66,19 @@ final class PrivateViews {
         this.warnings = warnings;
     }
 
-    /** Creates a new directory in {@code parent}, and deletes those of killed processes. */
-    static PrivateViews create(Path parent, ViewFollowers.Creator creator, Consumer<String> warnings)
+    /**
+     * Creates a new directory in {@code parent}, and deletes those of killed processes.
+     *
+     * @param files a new {@code parent} gets the access of this store's root; null for the fake, which has none
+     */
+    static PrivateViews create(
+            Path parent, ViewFollowers.Creator creator, @Nullable ViewStore files, Consumer<String> warnings)
             throws StorageException {
+        boolean isNew = !Files.isDirectory(parent);
         createWithParents(parent, creator);
+        if (isNew && files != null) {
+            files.copyRootAccess(parent, Set.of(""));
+        }
         deleteLeftovers(parent, warnings);
         Path directory = parent.resolve(FOLLOWED + UUID.randomUUID());
         creator.create(directory);

@@ -63,6 +63,7 @@ public final class ViewFollowers implements ManifestListener {
     private final Callbacks threads;
     private final @Nullable Scheduler timer;
     private final Creator creator;
+    private final @Nullable ViewStore files;
     private final Supplier<CompletableFuture<Long>> barrier;
     private final Supplier<Optional<ChangeRefusedException>> refusal;
     private final NodeLog log;
@@ -192,6 +193,7 @@ public final class ViewFollowers implements ManifestListener {
         this.threads = threads;
         this.timer = timer;
         this.creator = creator;
+        this.files = node == null ? null : node.files();
         this.barrier = barrier;
         this.refusal = node == null ? Optional::empty : node.refusal();
         this.log = log;
@@ -204,7 +206,7 @@ public final class ViewFollowers implements ManifestListener {
     /** See {@link io.filereplication.FileReplication#follow}. */
     public FollowedViews follow(String prefix, Path directory, Source source) throws StorageException {
         Objects.requireNonNull(prefix, "prefix");
-        PrivateViews views = PrivateViews.create(directory.toAbsolutePath().normalize(), creator, this::warn);
+        PrivateViews views = PrivateViews.create(directory.toAbsolutePath().normalize(), creator, files, this::warn);
         Follower follower = new Follower(prefix, views, source);
         synchronized (this) {
             if (isNodeClosed) {

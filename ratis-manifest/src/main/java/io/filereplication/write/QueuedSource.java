@@ -23,13 +23,11 @@ import org.jspecify.annotations.Nullable;
  * <p>The identity of a {@link SourceFile} is not enough. A new file often gets the inode number of the one before, a
  * program can set its modification time, and all writes within one tick of the kernel's clock get the same times.
  *
- * @param statusTime the time of the inode's last change, which no program can set. Null if it tells nothing
+ * @param status null if it tells nothing
  * @param checksum the CRC32C of a file that was written so recently that the next one may have the same times
  */
 record QueuedSource(
-        SourceFile file,
-        @Nullable FileTime statusTime,
-        @Nullable Long checksum) {
+        SourceFile file, @Nullable Status status, @Nullable Long checksum) {
     /** The coarsest times of a file system. */
     private static final Duration RECENT = Duration.ofSeconds(2);
     /** Writing a larger file takes longer than a tick of the kernel's clock. */
@@ -37,26 +35,39 @@ record QueuedSource(
 
     private static final int READ_BYTES = 64 << 10;
 
+    /** The time of the inode's last change, which no program can set, and the inode's mode. */
+    record Status(FileTime time, int mode) {
+        private static final int WRITE_BITS = 0222;
+
+        /** A scrub changes the time of a published file when it makes the file read-only. */
+        boolean isStill(Status now) {
+            return now.time.equals(time) || ((mode & WRITE_BITS) != 0 && now.mode == (mode & ~WRITE_BITS));
+        }
+    }
+
     /** Stats the source, and reads a recent one, which is still in the page cache. */
     static QueuedSource of(Path path, Instant now) throws IOException {
         SourceFile file = SourceFile.stat(path);
         if (file.sizeBytes() == 0) { // a pipe or a file in /proc may have other bytes for each reader
             return new QueuedSource(file, null, null);
         }
-        FileTime statusTime = statusTime(path);
-        FileTime changed = statusTime != null ? statusTime : Files.getLastModifiedTime(path);
+        Status status = status(path);
+        FileTime changed = status != null ? status.time() : Files.getLastModifiedTime(path);
         return changed.toInstant().isAfter(now.minus(RECENT)) && file.sizeBytes() <= MAX_CHECKSUM_BYTES
                 ? new QueuedSource(file, null, checksum(file))
-                : new QueuedSource(file, statusTime, null);
+                : new QueuedSource(file, status, null);
     }
 
     /** Returns null for a file with several names, because each new link changes the time, such as that of a view. */
-    private static @Nullable FileTime statusTime(Path path) throws IOException {
+    private static @Nullable Status status(Path path) throws IOException {
         if (!path.getFileSystem().supportedFileAttributeViews().contains("unix")) {
             return null;
         }
-        Map<String, Object> found = Files.readAttributes(path, "unix:nlink,ctime");
-        return Objects.equals(found.get("nlink"), 1) ? (FileTime) found.get("ctime") : null;
+        Map<String, Object> found = Files.readAttributes(path, "unix:nlink,ctime,mode");
+        return Objects.equals(found.get("nlink"), 1)
+                ? new Status(
+                        (FileTime) Objects.requireNonNull(found.get("ctime")), (Integer) found.getOrDefault("mode", 0))
+                : null;
     }
 
     private static long checksum(SourceFile file) throws IOException {
@@ -84,8 +95,8 @@ record QueuedSource(
     /** Like {@link PutSource#of(Path, ReadableByteChannel)}, but rejects a later file, now or after its last byte. */
     PutSource read(ReadableByteChannel opened) throws IOException, StorageException {
         try {
-            FileTime now = statusTime == null ? null : statusTime(file.path());
-            if (!SourceFile.stat(file.path()).equals(file) || (now != null && !now.equals(statusTime))) {
+            Status now = status == null ? null : status(file.path());
+            if (!SourceFile.stat(file.path()).equals(file) || (status != null && now != null && !status.isStill(now))) {
                 throw changed();
             }
         } catch (NoSuchFileException e) {

@@ -106,11 +106,39 @@ class PermissionsTest {
         ask("register", "placed/").succeeds();
 
         assertThat(mode("")).isEqualTo("2770");
-        assertThat(List.of(mode("new"), mode("new/file"))).containsExactly("2750", "640");
-        assertThat(List.of(mode("placed"), mode("placed/file"))).containsExactly("750", "640");
+        assertThat(List.of(mode("new"), mode("new/file"))).containsExactly("2750", "440");
+        assertThat(List.of(mode("placed"), mode("placed/file"))).containsExactly("750", "440");
         await().atMost(TIMEOUT)
                 .until(() -> mode("older").equals("750") && mode("older/file").equals("640"));
         assertThat(mode(".filereplication")).endsWith("700");
+    }
+
+    @Test
+    void aNewDirectoryOfViewsAdmitsTheReadersOfTheRoot() throws Exception {
+        ask("put", "-", "shown/file").succeeds();
+        Path followed = home.resolve("followed");
+        Path existing = Files.createDirectory(home.resolve("existing"));
+        chmod(existing, 0711);
+
+        ask("view", "shown/", home.resolve("view").toString()).succeeds();
+        follow(followed);
+        follow(existing);
+
+        assertThat(List.of(mode("../view"), mode("../view/shown"))).containsExactly("770", "700");
+        assertThat(List.of(mode("../followed"), mode("../followed/current"))).containsExactly("770", "700");
+        assertThat(List.of(mode("../existing"), mode("../existing/current"))).containsExactly("711", "700");
+    }
+
+    /** Runs {@code view --follow} until it has made a view. */
+    private static void follow(Path directory) throws InterruptedException {
+        Thread command = new Thread(() -> ask("view", "shown/", directory.toString(), "--follow"));
+        command.start();
+        try {
+            await().atMost(TIMEOUT).until(() -> Files.exists(directory.resolve("current")));
+        } finally {
+            command.interrupt();
+            command.join(TIMEOUT.toMillis());
+        }
     }
 
     @Test

@@ -11,6 +11,7 @@ import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.node.control.proto.ControlProtocol.ViewProto;
 import io.filereplication.plugin.LocalCluster;
+import io.filereplication.testing.Modes;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -403,7 +404,7 @@ class TreeCommandsTest {
             assertThat(nextBackup(backups).get("copied_bytes").getAsLong()).isEqualTo(5);
 
             Path last = Path.of(nextBackup(backups).get("directory").getAsString());
-            Files.writeString(last.resolve("disk/new"), "NEWER");
+            Files.writeString(Modes.writable(last.resolve("disk/new")), "NEWER");
             Path next = Path.of(nextBackup(backups).get("directory").getAsString());
             assertThat(next.resolve("disk/new"))
                     .as("changed in the last backup")

@@ -27,6 +27,7 @@ import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.testing.CapturedLog;
+import io.filereplication.testing.Modes;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -191,6 +192,7 @@ abstract class FileReplicationContract {
 
         assertThat(early).hasContent(large);
         assertThat(late).hasContent(large);
+        assertThat(Modes.of(late)).doesNotContain("w");
         assertThat(empty).isEmptyFile();
         assertThatThrownBy(() -> files().link(first, outside.resolve("gone")))
                 .isInstanceOf(FileNotLocalException.class);
@@ -623,6 +625,7 @@ abstract class FileReplicationContract {
         assertThat(put("view/deep/a", "new")).isNotEqualTo(entry);
 
         assertThat(view.resolve("view/deep/a")).hasContent("old");
+        assertThat(Modes.of(view.resolve("view/deep/a"))).doesNotContain("w");
         assertThatThrownBy(() -> files().view("view/", view, LONG)).isInstanceOf(StorageException.class);
     }
 

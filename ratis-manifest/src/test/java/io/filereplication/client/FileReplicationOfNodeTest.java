@@ -16,6 +16,7 @@ import io.filereplication.disk.CopiedViews;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.Members;
 import io.filereplication.testing.FreePorts;
+import io.filereplication.testing.Modes;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.ByteArrayInputStream;
 import java.io.EOFException;
@@ -100,7 +101,7 @@ class FileReplicationOfNodeTest extends FileReplicationContract {
     void aTruncatedFileFailsItsStreamInsteadOfEndingIt() throws Exception {
         FileEntry entry = put("truncated/a", "the truncated file");
         try (InputStream in = files().openCurrent(entry.path(), LONG).newInputStream()) {
-            Files.writeString(directory.resolve("files/truncated/a"), "the");
+            Files.writeString(Modes.writable(directory.resolve("files/truncated/a")), "the");
 
             assertThatThrownBy(in::readAllBytes)
                     .isInstanceOf(EOFException.class)
@@ -190,11 +191,36 @@ class FileReplicationOfNodeTest extends FileReplicationContract {
     }
 
     @Test
+    void aNewDirectoryOfViewsGetsTheAccessOfTheRoot() throws Exception {
+        put("access/a", "private");
+        Path root = directory.resolve("files");
+        Path existing = Files.createDirectory(outside.resolve("existing"));
+        String usual = Modes.of(existing);
+        assertThat(Modes.of(root)).isEqualTo("rwx------");
+
+        for (String access : List.of("rwxr-x--x", "rwx------")) {
+            Modes.set(root, access);
+            Path view = outside.resolve(access);
+            Path followed = outside.resolve("above" + access + "/followed");
+            files().view("access/", view, LONG);
+            try (FollowedViews views = files().follow("access/", followed);
+                    FollowedViews.Lease lease = views.acquireCurrent(LONG)) {
+                assertThat(List.of(Modes.of(view), Modes.of(followed))).containsOnly(access);
+                for (Path other : List.of(view.resolve("access"), followed.getParent(), lease.directory())) {
+                    assertThat(Modes.of(other)).as("%s", other).isEqualTo(usual);
+                }
+            }
+        }
+        files().follow("access/", existing).close();
+        assertThat(Modes.of(existing)).isEqualTo(usual);
+    }
+
+    @Test
     void aRepairedFileGetsANewView() throws Exception {
         FileEntry entry = put("repaired/a", "good");
         try (FollowedViews views = files().follow("repaired/", outside.resolve("views"))) {
             awaitView(views, "repaired/a", "good");
-            Files.writeString(directory.resolve("files/repaired/a"), "rot!");
+            Files.writeString(Modes.writable(directory.resolve("files/repaired/a")), "rot!");
             assertThat(files().verify(entry, 0)).isEqualTo(FileReplication.Verified.DAMAGED);
 
             // A put would renew the entry, and so cause a new view by itself.

@@ -21,6 +21,7 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.membership.LogWitness;
 import io.filereplication.plugin.MemberChangeException.Kind;
+import io.filereplication.testing.Modes;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -573,6 +574,7 @@ class DepartureTest {
 
         old.awaitFile(id, "new");
         assertThat(old.home().resolve("files").toFile().list()).containsOnly(FilePath.RESERVED_SEGMENT, "new");
+        assertThat(Modes.of(old.home().resolve("files"))).isEqualTo("rwx------");
         old.awaitProblem("files of an earlier group");
         old.remove(id);
         old.server.deleteFiles(id, TIMEOUT);

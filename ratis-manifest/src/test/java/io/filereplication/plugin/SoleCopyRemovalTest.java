@@ -9,6 +9,7 @@ import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
+import io.filereplication.testing.Modes;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -105,7 +106,7 @@ final class SoleCopyRemovalTest {
         var modified = Files.getLastModifiedTime(copy);
         byte[] rotten = new byte[SIZE];
         Arrays.fill(rotten, (byte) 'y');
-        Files.write(copy, rotten);
+        Files.write(Modes.writable(copy), rotten);
         Files.setLastModifiedTime(copy, modified);
 
         removeHolder(BOUND);

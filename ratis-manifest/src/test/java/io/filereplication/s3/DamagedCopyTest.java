@@ -9,6 +9,7 @@ import io.filereplication.FileReplication;
 import io.filereplication.OpenFile;
 import io.filereplication.plugin.EmbeddedMember;
 import io.filereplication.plugin.LocalCluster;
+import io.filereplication.testing.Modes;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.net.InetAddress;
@@ -64,7 +65,7 @@ final class DamagedCopyTest {
         assertThat(files.awaitLocal(FilePath.of(path), BOUND)).succeedsWithin(BOUND);
         Path file = damaged.files().resolve(path);
         FileTime time = Files.getLastModifiedTime(file);
-        try (RandomAccessFile bytes = new RandomAccessFile(file.toFile(), "rw")) {
+        try (RandomAccessFile bytes = new RandomAccessFile(Modes.writable(file).toFile(), "rw")) {
             bytes.seek(size - 1);
             bytes.write('y');
         }

@@ -203,6 +203,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public void copyRootAccess(Path directory, Set<String> created) throws StorageException {
+        files.copyRootAccess(directory, created);
+    }
+
+    @Override
     public boolean linkFile(FileEntry entry, Path target) throws StorageException {
         return files.linkFile(entry, target);
     }

@@ -309,6 +309,11 @@ final class SimulatedDisk implements Disk {
     }
 
     @Override
+    public void makeReadOnly(String name) {
+        disk.makeReadOnly(name);
+    }
+
+    @Override
     public void rename(String name, String other) throws StorageException {
         giveName("rename", name, other, () -> {
             if (node.world().variant().failsRename(other)) {

@@ -117,7 +117,7 @@ final class LocalCommitTest {
         putElsewhere("1", THEIRS);
         node.time.advance(Duration.ofSeconds(1));
         assertThat(node.published(A)).asString().isEqualTo("1");
-        try (Disk.Writer out = node.storage.write(A.value())) {
+        try (Disk.Writer out = node.storage.writeAsRoot(A.value())) {
             out.write(ByteBuffer.wrap("2".getBytes(UTF_8)), 0);
         }
 

@@ -2,6 +2,7 @@ package io.filereplication.write;
 
 import static java.nio.file.StandardCopyOption.ATOMIC_MOVE;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 
 import com.sun.management.UnixOperatingSystemMXBean;
 import io.filereplication.Attributes;
@@ -9,9 +10,11 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
 import io.filereplication.client.OneNodesFiles;
+import io.filereplication.testing.Modes;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.lang.management.ManagementFactory;
+import java.nio.channels.ReadableByteChannel;
 import java.nio.file.FileSystem;
 import java.nio.file.FileSystems;
 import java.nio.file.Files;
@@ -19,6 +22,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import org.awaitility.Awaitility;
@@ -108,6 +112,23 @@ final class QueuedSourceTest {
                             .equals(atCall));
 
             assertChanged(put);
+        }
+    }
+
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void aSourceThatAScrubMakesReadOnlyHasNotChanged() throws Exception {
+        write(source, "1");
+        Object atCall = Files.getAttribute(source, "unix:ctime");
+        QueuedSource queued = QueuedSource.of(source, Instant.MAX);
+        String readOnly = Modes.of(source).replace('w', '-');
+        Awaitility.await()
+                .atMost(Duration.ofSeconds(30))
+                .until(() -> !Files.getAttribute(Modes.set(source, readOnly), "unix:ctime")
+                        .equals(atCall));
+
+        try (ReadableByteChannel opened = queued.open()) {
+            assertThatCode(() -> queued.read(opened)).doesNotThrowAnyException();
         }
     }
 

@@ -67,6 +67,12 @@ public interface Disk extends AutoCloseable {
     default void admitReaders(String name) throws StorageException {}
 
     /**
+     * Makes a file read-only under all its names, without changing its stamp. Never fails, and is not durable. Do not
+     * call this for a file in {@code partial/}, which a later attempt could then not continue.
+     */
+    default void makeReadOnly(String name) {}
+
+    /**
      * Returns a function that gives equal results for <em>twins</em>, or null if this disk has none. Twins are names
      * that the disk takes for the same, such as {@code A} and {@code a} on a Mac. The function may miss some, because
      * each file system has its own tables.
@@ -151,6 +157,14 @@ public interface Disk extends AutoCloseable {
     default void show(Map<String, String> links, Path directory, Set<String> created) throws StorageException {
         throw new StorageException(StorageException.Kind.NO_LINKS, this + " cannot create a view in " + directory);
     }
+
+    /**
+     * Gives a directory of views the group and the access bits of the root, so that it admits the same users. Does
+     * nothing on a disk without permissions.
+     *
+     * @param created as in {@link #show}, which creates the directory first if this set is empty
+     */
+    default void copyRootAccess(Path directory, Set<String> created) throws StorageException {}
 
     /**
      * Resolves the symbolic links above a link or a view outside the root. Hold no lock meanwhile, because the path may

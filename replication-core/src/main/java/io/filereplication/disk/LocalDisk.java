@@ -30,8 +30,6 @@ import java.nio.file.SimpleFileVisitor;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.BasicFileAttributes;
-import java.nio.file.attribute.FileAttribute;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -78,10 +76,6 @@ public final class LocalDisk implements Disk {
      */
     private static final long INTERRUPTIBLE_BYTES = 1 << 20;
 
-    /** The store's own directory contains unpublished files, so only the owner has access. */
-    private static final FileAttribute<?> OWNER_ONLY =
-            PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------"));
-
     private static final Set<OpenOption> WRITING = writing(StandardOpenOption.CREATE);
     private static final Set<OpenOption> CREATING = writing(StandardOpenOption.CREATE_NEW);
 
@@ -127,7 +121,7 @@ public final class LocalDisk implements Disk {
     }
 
     /**
-     * Opens the storage root {@code directory}. Creates it if it does not exist.
+     * Opens the storage root {@code directory}. Creates it with the mode 0700 if it does not exist.
      *
      * @throws StorageException if the root is not usable: another process uses it ({@link StorageException.Kind#BUSY}),
      *     the longest path would not fit, file names are not UTF-8, or the file system changes them
@@ -146,14 +140,14 @@ public final class LocalDisk implements Disk {
         DirectoryLock lock = null;
         try {
             RootChecks.platform(directory);
-            Files.createDirectories(directory);
+            Trees.createPrivate(directory);
             Path root = directory.toRealPath();
             RootChecks.longestPath(root);
             RootChecks.nameEncoding(System.getProperty("sun.jnu.encoding"));
             FileIdentity identity = identityOf(root);
             Path own = root.resolve(Names.OWN);
             if (!Files.isDirectory(own, LinkOption.NOFOLLOW_LINKS)) {
-                Files.createDirectory(own, OWNER_ONLY);
+                Files.createDirectory(own, Trees.OWNER_ONLY); // it contains unpublished files
             }
             lock = lock(root);
             if (lock == null) {
@@ -453,6 +447,25 @@ public final class LocalDisk implements Disk {
         if (!(failure instanceof NoSuchFileException) && !hasGrantFailed.getAndSet(true)) {
             warnings.accept("cannot let other users read " + path + " (" + reason(failure)
                     + "); further such failures are not logged: run " + chown(path));
+        }
+    }
+
+    @Override
+    public void makeReadOnly(String name) {
+        if (!closed) {
+            Trees.makeReadOnly(place(name));
+        }
+    }
+
+    @Override
+    public void copyRootAccess(Path directory, Set<String> created) throws StorageException {
+        if (created.isEmpty()) {
+            show(Map.of(), directory, created);
+        }
+        try {
+            ReadAccess.copy(root, directory);
+        } catch (IOException e) {
+            warnings.accept("cannot give " + directory + " the permissions of the storage root: " + reason(e));
         }
     }
 

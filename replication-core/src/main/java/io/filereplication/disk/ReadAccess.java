@@ -45,6 +45,16 @@ public enum ReadAccess {
         }
     }
 
+    /** See {@link Disk#copyRootAccess}. The owner keeps full access, and an inherited setgid bit stays. */
+    static void copy(Path root, Path directory) throws IOException {
+        Map<String, Object> seen = Files.readAttributes(directory, "unix:mode,gid", LinkOption.NOFOLLOW_LINKS);
+        int mode = (Integer) Files.getAttribute(root, "unix:mode");
+        // If the directory cannot get the root's group, its own group gets only the access of all users.
+        int group = takesGroupOf(root, directory, seen) ? mode & 0070 : (mode & 0007) << 3;
+        int own = (Integer) seen.getOrDefault("mode", 0) & PERMISSIONS & ~0077;
+        Files.setAttribute(directory, "unix:mode", own | group | (mode & 0007), LinkOption.NOFOLLOW_LINKS);
+    }
+
     /**
      * Returns false if the file's group differs from the root's, and this process is not a member of the root's group.
      */

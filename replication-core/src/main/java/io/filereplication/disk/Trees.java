@@ -5,10 +5,16 @@ import io.filereplication.log.Reasons;
 import java.io.IOException;
 import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.SimpleFileVisitor;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.nio.file.attribute.FileAttribute;
+import java.nio.file.attribute.PosixFileAttributes;
+import java.nio.file.attribute.PosixFilePermission;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.Collections;
 import java.util.Set;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -17,6 +23,10 @@ import org.jspecify.annotations.Nullable;
  * Fills, walks and deletes directory trees. A walk follows no link, and keeps no list in memory. Each method blocks.
  */
 public final class Trees {
+    static final FileAttribute<?> OWNER_ONLY =
+            PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------"));
+    private static final Set<PosixFilePermission> WRITING = PosixFilePermissions.fromString("-w--w--w-");
+
     private Trees() {}
 
     /** Like {@link Files#exists}, but throws every error except "no such file", instead of returning false. */
@@ -81,6 +91,37 @@ public final class Trees {
             Files.createDirectory(createParents(tree, directory, created));
         }
         return tree.getFileSystem().getPath(tree.toString(), name); // on Windows, resolve would obey a drive letter
+    }
+
+    /**
+     * Creates a directory with the mode 0700, unless it exists. New directories above it get the umask's mode, so that
+     * one {@code chmod} admits other users.
+     */
+    public static void createPrivate(Path directory) throws IOException {
+        // Early updates of Java 17 fail to "create" a symbolic link to a directory.
+        Path above = directory.toAbsolutePath().getParent();
+        if (above != null && !Files.isDirectory(above)) {
+            Files.createDirectories(above);
+        }
+        if (!Files.isDirectory(directory)) {
+            Files.createDirectories(directory, OWNER_ONLY);
+        }
+    }
+
+    /**
+     * Removes the write permissions of a regular file, and so of all its hard links. Leaves the ctime of a read-only
+     * file alone. Ignores a failure, because the file is usable anyway.
+     */
+    public static void makeReadOnly(Path file) {
+        try {
+            PosixFileAttributes seen = Files.readAttributes(file, PosixFileAttributes.class, LinkOption.NOFOLLOW_LINKS);
+            if (seen.isRegularFile() && !Collections.disjoint(seen.permissions(), WRITING)) {
+                // Follows a symbolic link that has just taken the name, but can only remove permissions there.
+                var unused = file.toFile().setReadOnly();
+            }
+        } catch (IOException | UnsupportedOperationException e) {
+            // The file is gone, or its file system has no permissions.
+        }
     }
 
     /** Explains why {@code place} cannot be created although nothing has exactly this name. */

@@ -230,6 +230,7 @@ final class ContentInspector {
         Sha256 content = found.digests().whole();
         if (content.equals(entry.sha256())) {
             trySave(found.digests(), path);
+            disk.makeReadOnly(path.value()); // for a file of an earlier release or of another program
             boolean isHere = known != null && isKnownFile && known.has(entry);
             return isHere ? Presence.HERE : adopt(entry, found.stamp(), isKnownFile);
         }
@@ -577,6 +578,7 @@ final class ContentInspector {
             return isDropped ? null : hash(file, path, sha256, trust, progress);
         }
         parts.saveDigests(found.digests());
+        disk.makeReadOnly(file.place()); // for a file of an earlier release, such as one from the trash
         FileStamp stamp = found.stamp();
         kept.update(file.name(), now -> now.hashed(file, index, path, stamp, trust));
         return found.digests();

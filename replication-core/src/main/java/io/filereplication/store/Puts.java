@@ -629,6 +629,7 @@ final class Puts {
             parts.saveDigests(hashed.digests());
             Kept file = hasFailedSync ? contents.copy(path, content) : linkOrCopy(path, name, hashed.stamp(), content);
             result = new InPlace(file, path, content, hashed.digests().sizeBytes());
+            disk.makeReadOnly(path.value());
         }
 
         private StorageException changed() {

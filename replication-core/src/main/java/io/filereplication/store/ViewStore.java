@@ -29,6 +29,9 @@ public interface ViewStore extends StoreQueries {
      */
     Optional<FileEntry> link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException;
 
+    /** See {@link Disk#copyRootAccess}. Call this before the directory gets a link. */
+    void copyRootAccess(Path directory, Set<String> created) throws StorageException;
+
     /**
      * Creates the hard link {@code target} to a verified copy of this content, whether it is published, kept or in the
      * trash. May hash the file. {@link Disk.Reader#link} describes the failures.

@@ -71,6 +71,11 @@ public class CountingDisk implements Disk {
     }
 
     @Override
+    public void makeReadOnly(String name) {
+        disk.makeReadOnly(name);
+    }
+
+    @Override
     public void rename(String name, String other) throws StorageException {
         counted("rename");
         disk.rename(name, other);

@@ -20,6 +20,7 @@ import io.filereplication.store.PullStore.Evidence;
 import io.filereplication.store.PullStore.Outcome;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreFixture;
+import io.filereplication.testing.Modes;
 import io.filereplication.time.Deadline;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -35,6 +36,7 @@ import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -123,12 +125,12 @@ final class LocalDiskTest extends DiskContract {
             store.keep(List.of(StoreFixture.receive(store, entry, CONTENT)));
             assertThat(store.promise(List.of(entry), Evidence.VERIFIED_FOR_PUT)).allMatch(PromiseResult::isPromised);
             Path kept = root().resolve(Names.inKept(Names.of(entry)));
-            Files.setPosixFilePermissions(kept, PosixFilePermissions.fromString("rw-------"));
+            Files.setPosixFilePermissions(kept, PosixFilePermissions.fromString("r--------"));
             fixture.manifest.register(entry);
             store.publish(List.of(entry));
 
             assertThat(Files.isSameFile(kept, root().resolve("d/a"))).isTrue();
-            assertThat(Files.getPosixFilePermissions(kept)).isEqualTo(PosixFilePermissions.fromString("rw-r--r--"));
+            assertThat(Files.getPosixFilePermissions(kept)).isEqualTo(PosixFilePermissions.fromString("r--r--r--"));
         }
     }
 
@@ -239,6 +241,35 @@ final class LocalDiskTest extends DiskContract {
             disk.write("d").close();
 
             assertThat(disk.read("d/e/file")).isNull();
+        }
+    }
+
+    @Test
+    @Tag("root")
+    void aDirectoryOfViewsGetsTheGroupOfTheRoot() throws Exception {
+        assumeThat(Files.getAttribute(temporary, "unix:uid"))
+                .as("only root can choose any group")
+                .isEqualTo(0);
+        Path view = temporary.resolve("view");
+        try (Disk disk = disk()) {
+            Files.setAttribute(Modes.set(root(), "rwxr-x---"), "unix:gid", 65_534);
+
+            disk.copyRootAccess(view, new HashSet<>());
+        }
+
+        assertThat(Files.getAttribute(view, "unix:gid")).isEqualTo(65_534);
+        assertThat(Modes.of(view)).isEqualTo("rwxr-x---");
+    }
+
+    @Test
+    void makeReadOnlyFollowsNoLinkAndIgnoresAFailure() throws Exception {
+        try (Disk disk = disk()) {
+            Path outside = Modes.set(Files.createFile(temporary.resolve("outside")), "rw-r--r--");
+            Files.createSymbolicLink(root().resolve("link"), outside);
+
+            List.of("link", "link/below", "missing").forEach(disk::makeReadOnly);
+
+            assertThat(Modes.of(outside)).isEqualTo("rw-r--r--");
         }
     }
 

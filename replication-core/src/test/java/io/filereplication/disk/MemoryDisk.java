@@ -76,6 +76,8 @@ public final class MemoryDisk implements Disk {
         byte[] durable = new byte[0];
         long durableLength;
         long durableModified;
+        /** A copy of the disk lacks this flag, because a chmod is not durable. */
+        boolean isReadOnly;
         /** Range that a failed fsync has lost: it can still be read, but no later fsync writes it. */
         int lostFrom;
 
@@ -902,7 +904,23 @@ public final class MemoryDisk implements Disk {
             node = new Node(freeId(name), false);
             change(new Change(name, null, node));
         }
+        if (node.isReadOnly) {
+            throw new AssertionError(name + " is read-only, but is opened for writing");
+        }
         return new Writing(name, node);
+    }
+
+    /** Opens a file as root would, even if it is read-only. */
+    public synchronized Writer writeAsRoot(String name) throws StorageException {
+        return new Writing(stored(name), file(stored(name)));
+    }
+
+    @Override
+    public synchronized void makeReadOnly(String name) {
+        Node node = names.get(spelling(name));
+        if (node != null) {
+            node.isReadOnly = true;
+        }
     }
 
     @Override

@@ -18,9 +18,11 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
+import io.filereplication.disk.Trees;
 import io.filereplication.log.NodeLog;
 import io.filereplication.snapshot.SnapshotStore.OwnFile;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.testing.Modes;
 import io.filereplication.time.ManualScheduler;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -113,6 +115,22 @@ final class SnapshotStoreTest {
 
             assertThat(real.offered(PEER, null)).hasSize(1);
         }
+    }
+
+    @Test
+    void theFilesOfASnapshotKeepTheirModes(@TempDir Path root) throws Exception {
+        Path own = Files.writeString(root.resolve("state"), "x");
+        String usual = Modes.of(own);
+        try (SnapshotStore real =
+                SnapshotStore.open(root, scheduler, () -> Instant.EPOCH, NodeLog.of(PEER, null, scheduler))) {
+            real.add(id(10), List.of(new OwnFile("state", own, null)));
+            byte[] content = bytes("received");
+            PartialFile file = real.receive(entry(content));
+            file.append(ByteBuffer.wrap(content));
+            real.finish(file, digests(content));
+        }
+
+        Trees.walk(root, file -> assertThat(Modes.of(file)).as("%s", file).isEqualTo(usual), directory -> {});
     }
 
     @Test

@@ -81,7 +81,7 @@ final class ClaimsTest {
     }
 
     private void writeInPlace() throws StorageException {
-        try (Disk.Writer out = disk.write("a")) {
+        try (Disk.Writer out = disk.writeAsRoot("a")) {
             out.write(ByteBuffer.wrap(TWO), 0);
         }
     }

@@ -622,7 +622,7 @@ final class ReuseTest {
     void aMoveFailsIfAnotherProgramHasModifiedTheSource() throws Exception {
         register(B);
         assertThat(receive(B)).isTrue();
-        try (var out = disk.write("a")) {
+        try (var out = disk.writeAsRoot("a")) {
             out.write(ByteBuffer.wrap(bytes("damage")), 0);
         }
 

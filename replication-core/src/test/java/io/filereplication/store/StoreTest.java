@@ -335,7 +335,7 @@ final class StoreTest {
     @Test
     void aPutReplacesATruncatedKeptFile() throws Exception {
         var unused = put(store, "d/a", ONE);
-        try (Disk.Writer out = disk.write(Names.inKept(kept().get(0)))) {
+        try (Disk.Writer out = disk.writeAsRoot(Names.inKept(kept().get(0)))) {
             out.truncate(1);
             out.sync();
         }

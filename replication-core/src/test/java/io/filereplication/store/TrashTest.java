@@ -394,7 +394,7 @@ final class TrashTest {
         runCollection();
         assertThat(served(store, file)).isEqualTo(content);
 
-        try (Disk.Writer out = disk.write(Names.TRASH + "/" + onDisk().get(0))) {
+        try (Disk.Writer out = disk.writeAsRoot(Names.TRASH + "/" + onDisk().get(0))) {
             out.write(ByteBuffer.allocate(10), 0);
         }
         assertThat(store.open(file.path(), file.sha256(), size)).isInstanceOf(Opening.NotHere.class);

@@ -10,6 +10,7 @@ import java.io.Closeable;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
@@ -22,7 +23,9 @@ import org.apache.lucene.index.IndexWriter;
 import org.apache.lucene.index.IndexWriterConfig;
 import org.apache.lucene.index.SegmentInfos;
 import org.apache.lucene.index.Term;
+import org.apache.lucene.store.Directory;
 import org.apache.lucene.store.FSDirectory;
+import org.apache.lucene.store.FilterDirectory;
 import org.apache.lucene.util.IOUtils;
 
 /**
@@ -49,8 +52,12 @@ final class Indexer implements Closeable {
         // The view consists of hard links. Lucene can work there, because it never modifies an existing file.
         FileReplication.View view = files.view(PREFIX, work, Duration.ofMinutes(1));
         view.files().forEach(file -> replicated.put(file.path(), file));
-        writer = new IndexWriter(
-                FSDirectory.open(work.resolve(PREFIX)), new IndexWriterConfig().setCommitOnClose(false));
+        Directory directory = new FilterDirectory(FSDirectory.open(work.resolve(PREFIX))) {
+            /** Lucene would open the read-only links for writing. The replicated commit makes the files durable. */
+            @Override
+            public void sync(Collection<String> names) {}
+        };
+        writer = new IndexWriter(directory, new IndexWriterConfig().setCommitOnClose(false));
     }
 
     /** Adds or replaces a document, so that a client can safely repeat a request. */

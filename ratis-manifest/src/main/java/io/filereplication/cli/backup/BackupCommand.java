@@ -37,7 +37,7 @@ import picocli.CommandLine.Parameters;
             "Writes all files of one log index, with their attributes and times, into a new directory below DIRECTORY, such as "
                     + "2026-12-24T18-59-53Z. 'fr restore --from' brings them back.",
             "On the same mount as the node's files, a backup consists of hard links and needs no space. On another mount, only the files that the"
-                    + " previous backup lacks are copied, and an interrupted backup is continued. Every file is hashed. Never modify the files of a backup.",
+                    + " previous backup lacks are copied, and an interrupted backup is continued. Every file is hashed. The files of a backup are read-only.",
             "--list, --check and --prune write no backup, and need no node.",
             "--list and --check exit with 8 if they find damage.",
             "The node writes the backup, so it must see DIRECTORY at the same path, and only its user can"

@@ -3,6 +3,7 @@ package io.filereplication.cli.read;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.disk.Trees;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
@@ -25,7 +26,7 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "view",
         description = {
-            "Creates a directory with hard links to the files of one log index. Never modify these files.",
+            "Creates a directory with read-only hard links to the files of one log index.",
             "With --follow, DIRECTORY/current always points to the newest such directory."
         })
 public final class ViewCommand extends ControlCommand {
@@ -70,6 +71,9 @@ public final class ViewCommand extends ControlCommand {
                     "How long to wait for missing files; --follow doubles it after a timeout. Default: ${DEFAULT-VALUE}.")
     private Duration wait = Duration.ofSeconds(60);
 
+    /** True until the node has admitted its readers to the directory that this command has created. */
+    private boolean hasNewParent;
+
     public ViewCommand(Streams streams) {
         super(streams);
     }
@@ -81,7 +85,9 @@ public final class ViewCommand extends ControlCommand {
             print(target, view(target, 0, 0, wait));
             return ExitCode.OK.number();
         }
-        long diskBytes = Files.getFileStore(Files.createDirectories(target)).getTotalSpace();
+        hasNewParent = !Files.isDirectory(target);
+        Trees.createPrivate(target);
+        long diskBytes = Files.getFileStore(target).getTotalSpace();
         Follower follower = new Follower(new LinkedViews(target, keep, diskBytes, System::nanoTime, streams::notice));
         try {
             while (true) {
@@ -137,6 +143,7 @@ public final class ViewCommand extends ControlCommand {
             }
             timeout = wait;
             isAway = false;
+            hasNewParent = false;
             if (totals.containsKey("disk_full")) {
                 retryLater("The disk is full: delete old views, or give a shorter --keep");
                 return;
@@ -191,6 +198,7 @@ public final class ViewCommand extends ControlCommand {
                             .setView(ViewProto.newBuilder()
                                     .setPrefix(prefix)
                                     .setDirectory(target.toString())
+                                    .setHasNewParent(hasNewParent)
                                     .setUnless(unlessSwitch)
                                     .setUnlessFingerprint(unlessFingerprint)
                                     .setWaitMillis(timeout.toMillis())),

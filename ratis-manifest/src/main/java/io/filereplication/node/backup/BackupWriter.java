@@ -387,6 +387,7 @@ public final class BackupWriter {
 
     /** Writes the list, makes all names durable, and then gives the directory its name. */
     private Backup finish(View view) throws IOException {
+        files.forEach(entry -> Trees.makeReadOnly(file(entry))); // later backups share the copied files
         BackupList.write(describe(unfinished, view), files);
         Trees.walk(unfinished, file -> {}, DurableFiles.LOCAL::sync);
         DurableFiles.LOCAL.move(unfinished, target);

@@ -47,6 +47,7 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
         }
         try (PendingView pending = group.localFiles().beginView(request.getPrefix())) {
             pending.skipLinkChecks(); // the writer hashes each link, and has a damaged file repaired
+            pending.skipRootAccess();
             if (request.getLocal()
                     && (!pending.canProceed() || ViewRequest.await(pending, null, deadline, conversation) == null)) {
                 pending.choosePublished();

@@ -29,6 +29,12 @@ record ViewRequest(ReplicatedGroup group) {
             return Conversation.done(ExitCode.OK, Map.of("switch", last));
         }
         try (PendingView pending = group.localFiles().beginView(request.getPrefix())) {
+            if (request.getUnless() != 0) { // view --follow
+                pending.skipRootAccess();
+            }
+            if (request.getHasNewParent()) {
+                pending.copyRootAccess(Path.of(request.getDirectory()).resolveSibling(""));
+            }
             View chosen = await(pending, null, deadline, conversation);
             long fingerprint = chosen == null ? 0 : pending.fingerprint(chosen);
             if (chosen != null && fingerprint == request.getUnlessFingerprint()) {

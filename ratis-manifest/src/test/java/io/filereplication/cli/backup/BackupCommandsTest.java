@@ -8,6 +8,7 @@ import io.filereplication.node.backup.Backup;
 import io.filereplication.node.backup.BackupList;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.LocalCluster;
+import io.filereplication.testing.Modes;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -90,7 +91,7 @@ class BackupCommandsTest {
     @Test
     void aFileThatWasChangedInPlaceIsNotBackedUp() throws Exception {
         put("changed/a", "right");
-        Files.writeString(home.resolve("files/changed/a"), "wrong");
+        Files.writeString(Modes.writable(home.resolve("files/changed/a")), "wrong");
 
         Said backup = fr("backup", backups, "--prefix", "changed/", "--wait", "0");
         fr("rm", "changed/a").succeeds();
@@ -203,7 +204,7 @@ class BackupCommandsTest {
         Path backup = backUp("spoiled/");
         fr("rm", "spoiled/a").succeeds();
         fr("restore", "spoiled/", "--dry-run").succeeds();
-        Files.writeString(backup.resolve("spoiled/a"), "through the link");
+        Files.writeString(Modes.writable(backup.resolve("spoiled/a")), "through the link");
 
         assertThat(fr("restore", "spoiled/").code()).isNotZero();
         assertThat(paths("spoiled/")).isEmpty();

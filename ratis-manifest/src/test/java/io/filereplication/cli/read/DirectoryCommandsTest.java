@@ -11,6 +11,7 @@ import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.plugin.LocalCluster;
+import io.filereplication.testing.Modes;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -448,7 +449,7 @@ class DirectoryCommandsTest {
         Path bad = home.resolve("files/rot/bad");
         await().atMost(TIMEOUT).until(() -> Files.exists(bad));
         FileTime time = Files.getLastModifiedTime(bad);
-        Files.setLastModifiedTime(Files.writeString(bad, "ROT/BAD"), time);
+        Files.setLastModifiedTime(Files.writeString(Modes.writable(bad), "ROT/BAD"), time);
 
         Said said = ask("get", "-r", "rot", work.toString());
 
