@@ -95,7 +95,8 @@ class Trial:
             (self.home / name / "files").mkdir(parents=True)
             self.set_secret(name, self.secret)
             (self.home / name / "node.properties").write_text(
-                f"node.id={name}\nnode.peers={peers}\nnode.http=127.0.0.1:{self.http[name]}\n{settings}\n"
+                f"node.id={name}\nnode.peers={peers}\nnode.http=127.0.0.1:{self.http[name]}\n"
+                f"file.replication.insecure.network=true\n{settings}\n"
                 f"node.listen=127.0.0.1:{raft[name]}:{behind if name == 'n1' else stream[name]}\n")
         rules = re.sub(r"for: \w+", "for: 2s", RULES.read_text())
         (self.home / "alerts.yml").write_text(re.sub(r"\[(10m|1h)]", "[8s]", rules).replace("> 900", "> 2")

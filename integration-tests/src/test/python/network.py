@@ -129,7 +129,7 @@ class Writers:
 
 
 class Group:
-    """Nodes n1 to n3 on one switch. They use TLS, because they listen beyond loopback."""
+    """Nodes n1 to n3 on one switch. They use TLS from the secret, which is the default."""
 
     def __init__(self, stack, builds):
         first, _, last = builds.partition(",")

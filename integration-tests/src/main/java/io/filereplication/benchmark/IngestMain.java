@@ -193,7 +193,6 @@ final class IngestMain {
             Path secret = Files.writeString(directory.resolve("secret"), "5a".repeat(32));
             Files.setPosixFilePermissions(secret, PosixFilePermissions.fromString("rw-------"));
             properties.set(FileReplicationConfigKeys.Trash.TIME_KEY, "0s");
-            properties.setBoolean(FileReplicationConfigKeys.INSECURE_NETWORK_KEY, true);
             server = FileReplicationServer.newBuilder()
                     .setServerId(self.getId())
                     .setGroup(group)

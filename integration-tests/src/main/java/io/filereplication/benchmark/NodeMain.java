@@ -52,7 +52,6 @@ final class NodeMain {
         if (self.getAddress().startsWith(LOOPBACK)) {
             builder.setCopies(1); // the others then pull the file, and pulling is measured
         } else {
-            properties.setBoolean(FileReplicationConfigKeys.INSECURE_NETWORK_KEY, true);
             // Five or more nodes that start on the same processors need longer for their first votes.
             RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMin(properties, TimeDuration.valueOf(2, TimeUnit.SECONDS));
             RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMax(properties, TimeDuration.valueOf(6, TimeUnit.SECONDS));
@@ -90,6 +89,7 @@ final class NodeMain {
     /** The directory and the addresses of a Ratis server that a benchmark builds itself. */
     static RaftProperties serverProperties(Path directory, RaftPeer self) {
         RaftProperties properties = new RaftProperties();
+        FileReplicationConfigKeys.setInsecureNetwork(properties, true);
         RaftServerConfigKeys.setStorageDir(
                 properties, List.of(directory.resolve("raft").toFile()));
         String host = self.getAddress().split(":", -1)[0];
@@ -106,6 +106,7 @@ final class NodeMain {
     /** Common settings of nodes and of the bare Ratis servers that they are compared with. */
     static RaftProperties properties() {
         RaftProperties properties = new RaftProperties();
+        FileReplicationConfigKeys.setInsecureNetwork(properties, true);
         RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false); // as in every node
         // Long election timeouts, because all processes share the processors.
         RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(2, TimeUnit.SECONDS));

@@ -1,5 +1,6 @@
 package io.filereplication.benchmark;
 
+import io.filereplication.cluster.Commands;
 import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.DirectoryStream;
@@ -38,7 +39,8 @@ final class SyncBenchmark {
         String socket = "--socket=" + home.resolve("socket");
         String peer = "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next();
         workspace.run(List.of(fr, "secret", "generate", "secret"), home, TIMEOUT);
-        Process node = workspace.start(new ProcessBuilder(fr, "node", "--id=n1", "--peer", peer, "--http=off", socket)
+        Process node = workspace.start(new ProcessBuilder(
+                        fr, "node", "--id=n1", "--peer", peer, "--http=off", Commands.TRUSTED_NETWORK, socket)
                 .directory(home.toFile())
                 .redirectErrorStream(true)
                 .redirectOutput(home.resolve("log").toFile()));

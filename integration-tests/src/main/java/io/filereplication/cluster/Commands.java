@@ -2,6 +2,7 @@ package io.filereplication.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.plugin.FileReplicationConfigKeys;
 import java.io.IOException;
 import java.net.Socket;
 import java.nio.file.Files;
@@ -37,6 +38,9 @@ import org.awaitility.pollinterval.PollInterval;
 public final class Commands implements AutoCloseable {
     /** The default group, {@code files}. */
     public static final UUID GROUP = UUID.fromString("45b96339-7aa4-3d4a-8063-e0d85e4fe7a1");
+
+    /** The option with which a node has no TLS, unless its settings name one. */
+    public static final String TRUSTED_NETWORK = "-D" + FileReplicationConfigKeys.INSECURE_NETWORK_KEY + "=true";
 
     private static final Duration TIMEOUT = TestCluster.LONG_TIMEOUT;
     /** Grows to a second, because a command costs each member processor time. */
@@ -187,7 +191,10 @@ public final class Commands implements AutoCloseable {
         start(id, all.toArray(String[]::new));
     }
 
-    /** Starts node {@code id} with these arguments besides its directory, id and secret. Does not wait. */
+    /**
+     * Starts node {@code id} with these arguments besides its directory, id, secret and {@link #TRUSTED_NETWORK}. Does
+     * not wait.
+     */
     public Process start(String id, String... arguments) throws IOException {
         List<String> command = new ArrayList<>(List.of(
                 "node",
@@ -196,7 +203,8 @@ public final class Commands implements AutoCloseable {
                 "--id",
                 id,
                 "--secrets",
-                home.resolve("secret").toString()));
+                home.resolve("secret").toString(),
+                TRUSTED_NETWORK));
         if (!List.of(arguments).contains("--http")) {
             command.addAll(List.of("--http", "off"));
         }

@@ -3,13 +3,16 @@ package io.filereplication.example;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.StorageException;
+import io.filereplication.plugin.FileReplicationPlugin;
 import io.filereplication.plugin.FileReplicationServer;
+import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.Message;
@@ -60,17 +63,20 @@ final class BulkLoadServer implements AutoCloseable {
     private final FileReplicationServer server;
     private final FileReplication files;
     private final RaftGroupId group;
+    private final Parameters tlsOfClients;
 
     /** Starts the server. {@code directory} has the secret, and gets the files. */
     BulkLoadServer(RaftPeerId id, RaftGroup members, RaftProperties properties, Path directory, int dataPort)
             throws IOException {
         group = members.getGroupId();
+        tlsOfClients = FileReplicationPlugin.tlsParameters(ClusterSecrets.fromFile(directory.resolve("secret")), "");
         server = FileReplicationServer.newBuilder()
                 .setServerId(id)
                 .setGroup(members)
                 .setProperties(properties)
                 .setStateMachine(stateMachine)
                 .setFiles(directory, dataPort)
+                .configurePlugin(plugin -> plugin.tlsFromSecret())
                 .build();
         files = server.files(group);
         stateMachine.readFrom(files);
@@ -143,6 +149,7 @@ final class BulkLoadServer implements AutoCloseable {
         return RaftClient.newBuilder()
                 .setRaftGroup(RaftGroup.valueOf(group, members))
                 .setProperties(server.server().getProperties())
+                .setParameters(tlsOfClients)
                 .setRetryPolicy(retries)
                 .build();
     }

@@ -2,6 +2,7 @@ package io.filereplication.example;
 
 import io.filereplication.FileReplication;
 import io.filereplication.StorageException;
+import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.plugin.FileReplicationPlugin;
 import io.filereplication.plugin.GroupSettings;
 import io.filereplication.plugin.ReplicatedGroup;
@@ -65,6 +66,7 @@ final class FilesInsideServer implements AutoCloseable {
         RaftServerConfigKeys.Snapshot.setAutoTriggerEnabled(properties, true);
         RaftServerConfigKeys.Snapshot.setRetentionFileNum(properties, 2);
         RaftServerConfigKeys.Log.setPurgeUptoSnapshotIndex(properties, true);
+        FileReplicationConfigKeys.setInsecureNetwork(properties, !hasTls);
         Parameters parameters = new Parameters();
         FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder()
                 .setServerId(self.getId())

@@ -38,6 +38,7 @@ public final class EmbeddedServerMain {
             file.load(reader);
         }
         RaftProperties settings = new RaftProperties();
+        FileReplicationConfigKeys.setInsecureNetwork(settings, true);
         file.stringPropertyNames().forEach(key -> settings.set(key, file.getProperty(key)));
         RaftServerConfigKeys.setStorageDir(
                 settings, List.of(home.resolve("ratis").toFile()));

@@ -79,7 +79,7 @@ class MetricsIT {
         assertThat(number(node, "missing")).isZero();
         assertThat(number(node, "oldest_missing_age_seconds")).isZero();
         assertThat(number(node, "fully_caught_up")).isEqualTo(1);
-        assertThat(number(node, "network_unprotected")).isZero();
+        assertThat(number(node, "network_unprotected")).isEqualTo(1);
         assertThat(number(node, "problem")).isZero();
     }
 

@@ -218,7 +218,7 @@ final class MovingMembers {
 
     private void start(int member, int address) throws IOException {
         Path directory = home.resolve("n" + member);
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = TestCluster.withoutTls();
         // All members share a process and two processors. A pause must not make their connections look dead.
         RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(4, TimeUnit.SECONDS));
         RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(6, TimeUnit.SECONDS));

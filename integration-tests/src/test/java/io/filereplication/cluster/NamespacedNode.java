@@ -1,6 +1,5 @@
 package io.filereplication.cluster;
 
-import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.plugin.FileReplicationNode;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -29,7 +28,6 @@ public final class NamespacedNode {
 
     static FileReplicationNode build(int number, Path directory, RaftGroupId group, String network) throws IOException {
         RaftProperties properties = TestCluster.properties();
-        FileReplicationConfigKeys.setInsecureNetwork(properties, true);
         return new Member(peer(number, network), directory.resolve("n" + number), properties)
                 .nodeBuilder(RaftGroup.valueOf(group, peer(1, network), peer(2, network)))
                 .setCopies(1) // the other node pulls the file

@@ -287,7 +287,7 @@ class ServerSettingsIT {
         }
     }
 
-    /** The warning about a data stream without TLS gives this advice. */
+    /** The error about a data stream without TLS gives this advice. */
     @Test
     void theDataStreamCanUseTheTlsOfGrpc() throws Exception {
         useTls("default stream");

@@ -61,7 +61,8 @@ class NodeHealthIT {
                 "--id",
                 id,
                 "--secrets",
-                home.resolve("secret").toString()));
+                home.resolve("secret").toString(),
+                Commands.TRUSTED_NETWORK));
         arguments.addAll(more.length > 0 ? List.of(more) : List.of("--http", "off"));
         for (String member : List.of("n1", "n2", "n3")) {
             arguments.addAll(List.of("--peer", commands.peer(member)));

@@ -1,5 +1,7 @@
 package io.filereplication.documents;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import io.filereplication.plugin.FileReplicationPlugin;
 import io.filereplication.plugin.FileReplicationServer;
 import io.filereplication.plugin.ReplicatedGroup;
@@ -45,11 +47,13 @@ import org.apache.ratis.util.TimeDuration;
  */
 final class ExistingProgram implements AutoCloseable {
     private static final String BUILDER = "FileReplicationServer.newBuilder()";
+    private static final String TLS_LINE = ".*tlsFromSecret.*\n";
 
     /** This member, with its data stream address. */
     final RaftPeer peer;
 
     final Path directory;
+    private boolean hasTls;
     private RaftGroupId group;
     private Counter counter;
     private RaftServer server;
@@ -79,23 +83,24 @@ final class ExistingProgram implements AutoCloseable {
         throw new IllegalArgumentException("No snippet contains " + words);
     }
 
+    /** Changes a snippet as the manual says for a running cluster without TLS. */
+    private String chooseTls(String text) throws IOException {
+        assertThat(text).containsPattern(TLS_LINE);
+        return hasTls ? text : snippet("setInsecureNetwork").text() + text.replaceFirst(TLS_LINE, "");
+    }
+
+    /** Keeps the TLS of the snippets. Otherwise this member can run beside one that lacks the plugin. */
+    ExistingProgram withTls() {
+        hasTls = true;
+        return this;
+    }
+
     /** Starts the program with the README's snippet. */
     void startWithBuilder(RaftGroup members) throws Exception {
-        startWithBuilder(members, BUILDER);
-    }
-
-    /** Starts the program with the README's snippet, and the manual's call for TLS. */
-    void startWithTls(RaftGroup members) throws Exception {
-        startWithBuilder(members, snippet("options.tlsFromSecret()").text().replace(";", ""));
-    }
-
-    private void startWithBuilder(RaftGroup members, String builder) throws Exception {
         group = members.getGroupId();
         counter = new Counter();
         Documents.Block documented = snippet(BUILDER);
-        String text = documented
-                .text()
-                .replace(BUILDER, builder)
+        String text = chooseTls(documented.text())
                 .replace("6002", Integer.toString(port(peer.getDataStreamAddress())))
                 .replace("\"data\"", "\"" + directory + "\"");
         owner = (FileReplicationServer) Snippets.run(
@@ -164,7 +169,7 @@ final class ExistingProgram implements AutoCloseable {
         group = members.getGroupId();
         counter = new Counter();
         Documents.Block documented = snippet("FileReplicationPlugin.newBuilder()");
-        String text = change.apply(documented.text())
+        String text = change.apply(chooseTls(documented.text()))
                 .replace("6002", Integer.toString(port(peer.getDataStreamAddress())))
                 .replace("\"data/", "\"" + directory + "/");
         // A failed start must leave nothing running. If the server's own start fails, Ratis leaves the data stream

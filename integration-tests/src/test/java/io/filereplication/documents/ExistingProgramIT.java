@@ -203,6 +203,20 @@ class ExistingProgramIT {
     }
 
     @Test
+    @Tag("slow")
+    void theBuilderAndThePluginShareTheTlsOfTheManual() throws Exception {
+        ExistingProgram n1 = member("n1").withTls();
+        ExistingProgram n2 = member("n2").withTls();
+        n1.startWithBuilder(group(n1, n2));
+        n2.start(group(n1, n2));
+
+        put(n1, "a");
+
+        awaitFile(n2, "a");
+        assertThat(n2.plugin().prometheusMetrics()).containsPattern("network_unprotected\\S* 0\n");
+    }
+
+    @Test
     @Tag("long")
     void writesReadsAndReplacesAMemberWithTlsAsTheManualSays() throws Exception {
         ExistingProgram n1 = member("n1");
@@ -220,7 +234,7 @@ class ExistingProgramIT {
                 "n4", n4.plainPeer());
         List<ExistingProgram> first = List.of(n1, n2, n3);
         for (ExistingProgram each : first) {
-            each.startWithTls(group);
+            each.withTls().startWithBuilder(group);
         }
         await().atMost(TIMEOUT)
                 .until(() -> first.stream().allMatch(each -> each.files().fullyCaughtUp()));
@@ -228,7 +242,7 @@ class ExistingProgramIT {
         n3.run("files.put(", given);
         assertThat(n2.run("files.awaitLocal(", given, "content").get(0)).isEqualTo(content);
 
-        n4.startWithTls(RaftGroup.valueOf(id));
+        n4.withTls().startWithBuilder(RaftGroup.valueOf(id));
         n1.run("admin().setConfiguration(", given);
         n1.run("awaitRemoved(", given);
         n3.close();

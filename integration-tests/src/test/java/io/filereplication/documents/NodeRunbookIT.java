@@ -254,14 +254,14 @@ class NodeRunbookIT {
                 .doesNotContainPattern("\"auth_failure\":[1-9]");
     }
 
-    /** The nodes share this machine as the page describes. They get the TLS that they would have beyond loopback. */
+    /** The nodes share this machine as the page describes. */
     private void startThreeNodes(String createSecret) throws IOException {
         String settings = Documents.blocks(Documents.root().resolve(NODE), "properties")
                 .get(0)
                 .text()
                 .replaceAll("host(\\d)\\.example:6001:6002", "127.0.0.1:6$101:6$102");
         script.add("the secret", createSecret + "mv data n1\n")
-                .add("the settings", writeSettings(settings + "node.machine = n1\nnode.tls = secret\n"))
+                .add("the settings", writeSettings(settings + "node.machine = n1\n"))
                 .add("the start", """
                         for n in n2 n3; do
                           mkdir $n && cp -p n1/secret $n

@@ -70,7 +70,6 @@ class OperationsIT {
                 "A member has a different secret or TLS setting",
                 List.of("""
                 stop n2
-                sed -i '/^node.tls/d' n2/node.properties
                 printf 'node.tls.%s\\n' key=key.pem certificate=certificate.pem trust=authority.pem >> n2/node.properties
                 # As with noexec on the temporary directory.
                 JDK_JAVA_OPTIONS=-Dorg.apache.ratis.thirdparty.io.netty.handler.ssl.noOpenSsl=true start n2
@@ -195,12 +194,11 @@ class OperationsIT {
      */
     private void makeNodes(ShellScript script) throws Exception {
         String settings = Documents.blocks(DOCUMENT, "properties").get(0).text();
-        assertThat(settings).contains("node.tls = secret");
         for (String node : List.of("n1", "n2", "n3")) {
             Path directory = Files.createDirectories(script.cluster().resolve(node));
-            String own = settings.replace("node.id = n1", "node.id = " + node)
-                    .replace(":6103", ":6" + node.charAt(1) + "03")
-                    .replace("node.tls = secret", "");
+            String own =
+                    settings.replace("node.id = n1", "node.id = " + node).replace(":6103", ":6" + node.charAt(1) + "03")
+                            + "file.replication.insecure.network = true\n";
             Files.writeString(directory.resolve("node.properties"), script.here(own));
         }
         new TestCertificates("n2").writePem("n2", script.cluster().resolve("n2"));

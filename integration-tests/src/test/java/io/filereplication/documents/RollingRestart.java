@@ -148,7 +148,7 @@ final class RollingRestart {
         void start(String secret) throws IOException {
             Path secretFile = Files.writeString(Files.createDirectories(home).resolve("secret"), secret);
             Files.setPosixFilePermissions(secretFile, PosixFilePermissions.fromString("rw-------"));
-            RaftProperties properties = new RaftProperties();
+            RaftProperties properties = TestCluster.withoutTls();
             GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
             GrpcConfigKeys.Server.setPort(properties, raftPort);
             RaftServerConfigKeys.setStorageDir(

@@ -120,6 +120,7 @@ class StandInIT {
                     .setProperties(properties)
                     .setStateMachineRegistry(group -> new BaseStateMachine())
                     .setFiles(data, dataPort)
+                    .configurePlugin(options -> options.tlsFromSecret())
                     .build();
             server.start();
         }

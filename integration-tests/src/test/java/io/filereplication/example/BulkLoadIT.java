@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatIOException;
 import io.filereplication.FilePath;
 import io.filereplication.cluster.Member;
 import io.filereplication.cluster.TestCluster;
+import io.filereplication.plugin.FileReplicationPlugin;
+import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -13,6 +15,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
@@ -54,6 +57,8 @@ class BulkLoadIT {
             RaftProperties own = serverProperties();
             RaftServerConfigKeys.setStorageDir(own, List.of(raftDirectory().toFile()));
             running = new BulkLoadServer(peer().getId(), group, own, directory(), port(peer().getDataStreamAddress()));
+            Parameters tls = FileReplicationPlugin.tlsParameters(ClusterSecrets.fromFile(secret), "");
+            cluster.connectWith(() -> tls);
             adopt(running.server().server(), running);
         }
 

@@ -109,7 +109,7 @@ final class MultiGroupServer {
     }
 
     private RaftProperties properties() {
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = TestCluster.withoutTls();
         RaftServerConfigKeys.setStorageDir(properties, List.of(raftDirectory.toFile()));
         GrpcConfigKeys.Server.setHost(properties, LOOPBACK);
         GrpcConfigKeys.Server.setPort(properties, raftPort);

@@ -1,5 +1,6 @@
 package io.filereplication.hosts;
 
+import io.filereplication.cluster.TestCluster;
 import java.util.List;
 import org.apache.ratis.conf.RaftProperties;
 
@@ -120,7 +121,7 @@ enum Profile {
     }
 
     RaftProperties properties() {
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = TestCluster.withoutTls();
         for (String setting : String.join(" ", DEFAULT_TIMEOUTS, settings, QUICK_PURGE)
                 .strip()
                 .split("\\s+", -1)) {

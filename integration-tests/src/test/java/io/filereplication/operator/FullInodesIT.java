@@ -15,7 +15,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.TransferLeadershipRequest;
 import org.junit.jupiter.api.AfterEach;
@@ -46,7 +45,7 @@ class FullInodesIT {
     @BeforeEach
     void start() throws Exception {
         disk = opened.add(SmallDisk.ext4(directory.resolve("n1"), INODES));
-        cluster = opened.add(new TestCluster(directory, 1, new RaftProperties(), Member::new));
+        cluster = opened.add(new TestCluster(directory, 1, TestCluster.withoutTls(), Member::new));
         member = cluster.start().leader();
         put("first");
     }

@@ -9,6 +9,7 @@ import io.filereplication.membership.JoinHandler;
 import io.filereplication.operator.Machine.Duty;
 import io.filereplication.operator.Machine.Entry;
 import io.filereplication.operator.ProxyNetwork.Address;
+import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.NodeStatus;
 import java.io.IOException;
@@ -297,6 +298,7 @@ final class Machines implements Cluster {
         settings.put(NodeKeys.JOIN, Boolean.toString(entry != Entry.LISTED));
         settings.put(NodeKeys.ROLE, machine.isListener() ? "listener" : "voter");
         settings.put(NodeKeys.GROUP, cluster.id().getUuid().toString());
+        settings.put(FileReplicationConfigKeys.INSECURE_NETWORK_KEY, "true");
         settings.put(NodeKeys.SOCKET, machine.socket().toString());
         settings.put(
                 NodeKeys.LISTEN,

@@ -65,6 +65,7 @@ final class GroupHost {
         properties.set("raft.server.storage.dir", directory.resolve("raft").toString());
         properties.set("raft.grpc.server.host", parts[1]);
         properties.set("raft.grpc.server.port", parts[2]);
+        properties.set("file.replication.insecure.network", "true");
         properties.set("raft.server.rpc.timeout.min", "1s");
         properties.set("raft.server.rpc.timeout.max", "2s");
         properties.set("raft.server.rpc.slowness.timeout", "100ms");

@@ -54,6 +54,7 @@ class NextFormatIT {
                 home.resolve("secret").toString(),
                 "--http",
                 "off",
+                Commands.TRUSTED_NETWORK,
                 "-D",
                 "raft.server.snapshot.auto.trigger.threshold=2"));
         for (String peer : NODES) {

@@ -16,11 +16,18 @@ final class ReleasedNodeApplication {
     public static void main(String[] arguments) throws Exception {
         Path directory = Path.of(arguments[0]);
         Map<String, String> settings = Map.of(
-                "node.peers", String.join(",", List.of(arguments).subList(1, arguments.length)),
-                "node.machine", directory.getFileName().toString(),
-                "node.join", "true",
-                "node.secrets", directory.resolveSibling("secret").toString(),
-                "raft.server.snapshot.auto.trigger.threshold", "200");
+                "node.peers",
+                String.join(",", List.of(arguments).subList(1, arguments.length)),
+                "node.machine",
+                directory.getFileName().toString(),
+                "node.join",
+                "true",
+                "file.replication.insecure.network",
+                "true",
+                "node.secrets",
+                directory.resolveSibling("secret").toString(),
+                "raft.server.snapshot.auto.trigger.threshold",
+                "200");
         ReleasedWorkload workload = new ReleasedWorkload(directory);
         FileReplicationNode node = FileReplicationNode.newBuilder()
                 .configure(directory, settings)

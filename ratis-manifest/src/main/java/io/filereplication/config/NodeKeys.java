@@ -102,7 +102,7 @@ public final class NodeKeys {
             "secret",
             "",
             "`secret` enables [mutual TLS](../SECURITY.md) on both ports, with keys that are derived from the secret."
-                    + " By default, a node uses this TLS unless it listens only on loopback.");
+                    + " This is the default, unless the node has certificates or `file.replication.insecure.network`.");
     public static final String TLS_KEY = setting(
             "node.tls.key",
             "FILE",

@@ -2,8 +2,8 @@ package io.filereplication.config;
 
 import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
-import io.filereplication.setup.ServerPorts;
 import io.filereplication.setup.TlsFiles;
+import io.filereplication.tls.SecretTls;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.File;
 import java.io.IOException;
@@ -58,8 +58,7 @@ import org.jspecify.annotations.Nullable;
  * @param cluster distinguishes clusters with the same secret
  * @param socket path of the socket for commands
  * @param keyFiles the keys of TLS and of the endpoints, which the readers must not get
- * @param secretTls true if the settings ask for TLS from the secret. A node that listens beyond loopback may use it
- *     without them
+ * @param secretTls true if the settings ask for TLS from the secret. Without any setting of TLS, a node uses it too
  * @param properties settings of Ratis and of file replication
  * @param parameters contains the TLS configuration, if there is one
  */
@@ -441,9 +440,8 @@ public record NodeSettings(
             return false;
         }
         if (!SettingText.plain(text).equalsIgnoreCase("secret")) {
-            throw new SettingException(
-                    NodeKeys.TLS + " is '" + text + "': write secret, or leave it out. For no TLS beyond loopback, set "
-                            + ServerPorts.INSECURE_NETWORK_KEY);
+            throw new SettingException(NodeKeys.TLS + " is '" + text
+                    + "': write secret, or leave it out. For no TLS, set " + SecretTls.INSECURE_NETWORK_KEY);
         }
         if (hasTlsFiles(values)) {
             throw new SettingException(

@@ -75,7 +75,7 @@ public final class Catalogue {
                             r.readiness().problems(), r.readiness().problems().keySet(), List.of())),
             gauge(
                     "network_unprotected",
-                    "1 if this node listens beyond loopback without mutual TLS",
+                    "1 if the Raft port or another port of Ratis has no mutual TLS",
                     "Investigate if it is 1, and check that this is intended",
                     r -> r.networkUnprotected() ? 1 : 0));
 

@@ -14,7 +14,7 @@ import java.util.Map;
  * @param pulling durations of the steps of pulls
  * @param rejections forged or misplaced messages of peers, by kind
  * @param shipping statistics of the snapshots that are transferred as files
- * @param networkUnprotected true if this node listens beyond loopback without mutual TLS
+ * @param networkUnprotected true if a port of Ratis has no mutual TLS
  */
 public record Reading(
         PullerStats pull,

@@ -9,8 +9,8 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.setup.EffectiveValue;
 import io.filereplication.setup.RecommendedSettings;
-import io.filereplication.setup.ServerPorts;
 import io.filereplication.store.Store;
+import io.filereplication.tls.SecretTls;
 import io.filereplication.trash.TrashLimits;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
@@ -75,8 +75,11 @@ public interface FileReplicationConfigKeys {
         RecommendedSettings.applySnapshotsAndPurges(properties);
     }
 
-    /** Lets a node listen beyond loopback without mutual TLS. By default, such a node uses TLS from the secret. */
-    String INSECURE_NETWORK_KEY = ServerPorts.INSECURE_NETWORK_KEY;
+    /**
+     * Declares the network as trusted, so that the ports may lack mutual TLS. Otherwise a node without certificates
+     * uses TLS from the secret, and a server without TLS does not start. TLS that you have configured stays on.
+     */
+    String INSECURE_NETWORK_KEY = SecretTls.INSECURE_NETWORK_KEY;
 
     boolean INSECURE_NETWORK_DEFAULT = false;
 

@@ -31,6 +31,7 @@ import org.jspecify.annotations.Nullable;
  * FileReplicationServer server = FileReplicationServer.newBuilder() // instead of RaftServer.newBuilder()
  *         .setServerId(id).setGroup(group).setProperties(properties).setStateMachine(stateMachine)
  *         .setFiles(Path.of("data"), 6002)
+ *         .configurePlugin(options -> options.tlsFromSecret())
  *         .build();
  * server.start();
  * FileReplication files = server.files(group.getGroupId());
@@ -358,7 +359,8 @@ public final class FileReplicationServer implements AutoCloseable {
          * Checks the settings, opens the storage and the control sockets, and builds the Ratis server, which binds the
          * data port.
          *
-         * @throws IllegalArgumentException if a part is missing or a setting is invalid; the message names it
+         * @throws IllegalArgumentException if a part is missing, a setting is invalid, or
+         *     {@linkplain FileReplicationPlugin.Builder#build a port lacks TLS}; the message names it
          * @throws IOException if the secret or the storage cannot be used
          */
         public FileReplicationServer build() throws IOException {

@@ -171,7 +171,7 @@ final class ServerInspection {
     }
 
     private Findings checkServer(RaftServer server) {
-        boolean isNetworkTrusted = FileReplicationConfigKeys.insecureNetwork(server.getProperties(), ignored -> {});
+        boolean isNetworkTrusted = FileReplicationConfigKeys.insecureNetwork(node.properties, ignored -> {});
         try {
             return Rules.apply(new BuiltServer(
                     server,

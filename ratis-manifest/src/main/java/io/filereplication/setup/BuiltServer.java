@@ -1,13 +1,10 @@
 package io.filereplication.setup;
 
 import io.filereplication.shipping.OwnTransfer;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Map;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.netty.NettyConfigKeys;
-import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
@@ -44,10 +41,21 @@ public record BuiltServer(
             "pass the same RaftProperties to setProperties of the plugin and of the"
                     + " server, and do not copy them before the plugin is built";
 
+    private static final String SAME_PARAMETERS = "call setParameters(parameters) on the RaftServer.Builder with the"
+            + " object that the plugin got, and build the plugin first";
+
     void hasDataStream() {
         if (server.getDataStreamServerRpc().getInetSocketAddress() == null) {
             throw new IllegalArgumentException("The server has no data stream, because its "
                     + RaftConfigKeys.DataStream.TYPE_KEY + " is not the plugin's: " + SAME_PROPERTIES);
+        }
+    }
+
+    /** The plugin's builder has checked the TLS in its own parameters, and Ratis does not show those of a server. */
+    void hasCheckedTls() {
+        if (!isNetworkTrusted && !hooks.isCustomizerUsed() && !hooks.isCustomizerReplaced()) {
+            throw new IllegalArgumentException(
+                    "The server does not use the plugin's Parameters, so it lacks their TLS: " + SAME_PARAMETERS);
         }
     }
 
@@ -61,9 +69,8 @@ public record BuiltServer(
     void usesInterceptors(Findings findings) {
         if (!hooks.isCustomizerUsed() && ServerPorts.isOnGrpc(properties, hooks.parameters)) {
             if (!hooks.isCustomizerReplaced()) {
-                findings.mistake("The server does not use the plugin's Parameters, so it serves no files: call"
-                        + " setParameters(parameters) on the RaftServer.Builder with the object that the plugin got, and build"
-                        + " the plugin first");
+                findings.mistake(
+                        "The server does not use the plugin's Parameters, so it serves no files: " + SAME_PARAMETERS);
             } else {
                 // Files travel without the interceptors, but snapshots do not.
                 findings.add(
@@ -107,29 +114,5 @@ public record BuiltServer(
             findings.doubt("The plugin's registry is not in use, so no group gets a snapshot: "
                     + ForeignStateMachine.USE_REGISTRY);
         }
-    }
-
-    /** Does not give the data stream the TLS of gRPC, because a member of an earlier release could not connect then. */
-    void protectsItsPorts(Findings findings) {
-        RaftPeer listening = ServerPorts.listening(server);
-        List<String> exposed = ServerPorts.exposed(listening, server.getProperties(), hooks.parameters);
-        if (exposed.isEmpty() || isNetworkTrusted) {
-            return;
-        }
-        List<String> risks = new ArrayList<>();
-        String stream = listening.getDataStreamAddress();
-        if (exposed.contains(stream) && NettyConfigKeys.DataStream.Server.tlsConf(hooks.parameters) == null) {
-            risks.add("files are sent unencrypted");
-        }
-        if (!exposed.equals(List.of(stream))) {
-            risks.add("Raft's own ports are open to anybody");
-        }
-        String wayOut = TlsFiles.configurations(hooks.parameters).findAny().isEmpty()
-                ? "Call tlsFromSecret() on the plugin's builder, set TlsConf in the Parameters"
-                : "The TLS of gRPC does not cover the data stream. On all members, use a mutual GrpcTlsConfig and also"
-                        + " pass it to setTlsConf of NettyConfigKeys.DataStream.Server and .Client";
-        findings.doubt("listens at " + exposed + " without mutual TLS" + (risks.isEmpty() ? "" : ": ")
-                + String.join(", and ", risks) + ". " + wayOut + ", or set " + ServerPorts.INSECURE_NETWORK_KEY
-                + " if the network is trusted");
     }
 }

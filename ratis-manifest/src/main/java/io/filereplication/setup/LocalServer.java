@@ -55,7 +55,7 @@ public final class LocalServer {
     /**
      * Records the server that the plugin was started with.
      *
-     * @param exposed true if the server listens beyond loopback without mutual TLS
+     * @param exposed true if a port of the server has no mutual TLS
      * @return false if the plugin was started with this server before
      * @throws IllegalStateException if the plugin was started with another server
      */

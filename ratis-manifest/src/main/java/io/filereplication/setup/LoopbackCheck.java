@@ -1,6 +1,7 @@
 package io.filereplication.setup;
 
 import io.filereplication.ids.RaftIds;
+import io.filereplication.tls.SecretTls;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -48,7 +49,7 @@ record LoopbackCheck(Function<String, InetSocketAddress> resolver, Consumer<Stri
         boolean isName = isNameOfMachine(raft) && isNameOfMachine(stream);
         String wayOut = isSet || isName ? SET_LISTEN : "give this node a host name or an address in the network";
         if (isNetworkTrusted) {
-            wayOut += ". With " + ServerPorts.INSECURE_NETWORK_KEY + ", that opens its ports without TLS";
+            wayOut += ". With " + SecretTls.INSECURE_NETWORK_KEY + ", that opens its ports without TLS";
         }
         List<RaftPeer> others = members.stream()
                 .filter(member -> !member.getId().equals(listening.getId()))

@@ -29,9 +29,6 @@ import org.jspecify.annotations.Nullable;
 
 /** The ports that a Ratis server opens, with their transport and their TLS. */
 public final class ServerPorts {
-    /** The setting that says that the network is trusted. */
-    public static final String INSECURE_NETWORK_KEY = "file.replication.insecure.network";
-
     /** The settings for the host to listen at, as messages name them. */
     static final String LISTEN_SETTINGS = "node.listen (with setPeer: " + GrpcConfigKeys.Server.HOST_KEY + " and "
             + NettyConfigKeys.DataStream.HOST_KEY + ")";
@@ -106,42 +103,28 @@ public final class ServerPorts {
         return listenAddress(listened, port > 0 ? port : address.getPort());
     }
 
-    /** Returns the addresses beyond loopback on which the node listens without mutual TLS. */
-    public static List<String> exposed(RaftPeer listening, RaftProperties properties, Parameters parameters) {
-        return ports(listening, properties, parameters).stream()
-                .filter(port -> !isLoopback(port.address()))
+    /** Returns the names and addresses of the ports that a server with these settings opens without mutual TLS. */
+    public static List<String> exposed(RaftProperties properties, Parameters parameters) {
+        return ports(properties, parameters).stream()
                 .filter(port -> port.tls() == null || !port.tls().isMutualTls())
-                .map(Port::address)
+                .map(port -> port.what() + " " + port.address())
                 .toList();
-    }
-
-    /**
-     * Returns true if a port beyond loopback would be unprotected without TLS from the secret. The HMAC does not
-     * encrypt, and does not protect Raft's own messages.
-     *
-     * @param listening see {@link #listening}
-     * @throws IllegalArgumentException if the node has TLS settings of its own that leave such a port unprotected
-     */
-    public static boolean needsSecretTls(
-            RaftPeer listening, RaftProperties properties, Parameters parameters, boolean isNetworkTrusted) {
-        List<String> exposed = isNetworkTrusted ? List.of() : exposed(listening, properties, parameters);
-        if (!exposed.isEmpty() && TlsFiles.configurations(parameters).findAny().isPresent()) {
-            throw new IllegalArgumentException("Node " + listening.getId() + " would listen at " + exposed.get(0)
-                    + " without mutual TLS: set a mutual TlsConf for gRPC and for the data stream in the Parameters, or none"
-                    + " for TLS from the secret, or set " + INSECURE_NETWORK_KEY
-                    + " if the network is trusted");
-        }
-        return !exposed.isEmpty();
     }
 
     /** A port that a server listens on. */
     private record Port(
             String what, String address, @Nullable TlsConf tls) {}
 
+    private static List<Port> ports(RaftProperties properties, Parameters parameters) {
+        RaftPeer.Builder unset = RaftPeer.newBuilder().setId("self").setAddress("0.0.0.0:0");
+        return ports(listening(unset.setDataStreamAddress("0.0.0.0:0").build(), properties), properties, parameters);
+    }
+
     private static List<Port> ports(RaftPeer listening, RaftProperties properties, Parameters parameters) {
         TlsConf grpc = GrpcConfigKeys.TLS.conf(parameters);
+        TlsConf raft = either(GrpcConfigKeys.Server.tlsConf(parameters), grpc);
         List<Port> ports = new ArrayList<>();
-        ports.add(new Port("address", listening.getAddress(), either(GrpcConfigKeys.Server.tlsConf(parameters), grpc)));
+        ports.add(new Port("address", listening.getAddress(), isOnGrpc(properties, parameters) ? raft : null));
         ports.add(new Port(
                 "data port", listening.getDataStreamAddress(), NettyConfigKeys.DataStream.Server.tlsConf(parameters)));
         int raftPort = NetUtils.createSocketAddr(listening.getAddress()).getPort();
@@ -185,19 +168,12 @@ public final class ServerPorts {
         return NetUtil.toSocketAddressString(host == null || host.isEmpty() ? "0.0.0.0" : host, port);
     }
 
-    private static boolean isLoopback(String address) {
-        InetAddress resolved = NetUtils.createSocketAddr(address).getAddress();
-        return resolved != null && resolved.isLoopbackAddress();
-    }
-
     /**
      * Checks that a server with these properties does not open the same port twice. Ratis opens the ports of gRPC and
      * of the data stream independently, and ends the JVM if a gRPC port is taken.
      */
     public static void requireDistinct(RaftProperties properties, Parameters parameters) {
-        RaftPeer.Builder unset = RaftPeer.newBuilder().setId("self").setAddress("0.0.0.0:0");
-        RaftPeer listening = listening(unset.setDataStreamAddress("0.0.0.0:0").build(), properties);
-        List<Port> ports = ports(listening, properties, parameters);
+        List<Port> ports = ports(properties, parameters);
         for (Port port : ports) {
             for (Port other : ports.subList(0, ports.indexOf(port))) {
                 if (overlap(NetUtils.createSocketAddr(port.address()), NetUtils.createSocketAddr(other.address()))) {

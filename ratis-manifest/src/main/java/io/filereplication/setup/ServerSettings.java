@@ -19,7 +19,11 @@ import org.apache.ratis.server.RaftServerConfigKeys;
  * @param properties the object that the server will be built with, so a rule can adapt a setting
  */
 public record ServerSettings(
-        RaftProperties properties, Parameters parameters, boolean shipsSnapshots, boolean hasSecretTls)
+        RaftProperties properties,
+        Parameters parameters,
+        boolean shipsSnapshots,
+        boolean hasSecretTls,
+        boolean isNetworkTrusted)
         implements Rules.Facts {
     /** With these settings, a member confirms log entries that a power loss can take. */
     private static final List<String> NOT_DURABLE = List.of(
@@ -94,16 +98,40 @@ public record ServerSettings(
         }
     }
 
-    /** Checks that TLS from the secret would protect every port, and would replace no TLS of the application. */
-    void canUseSecretTls() {
-        if (hasSecretTls && !isOnGrpc()) {
-            String insecure = "set " + ServerPorts.INSECURE_NETWORK_KEY + " and use no TLS if the network is trusted";
-            throw notGrpc(properties, "TLS from the secret works only with GRPC", insecure);
+    /** Checks that TLS can protect every port, and that TLS from the secret would replace no TLS of the application. */
+    void canUseTls() {
+        if ((hasSecretTls || !isNetworkTrusted) && !isOnGrpc()) {
+            String insecure = "set " + SecretTls.INSECURE_NETWORK_KEY + " and use no TLS if the network is trusted";
+            throw notGrpc(properties, "TLS works only with GRPC", insecure);
         }
         if (hasSecretTls && TlsFiles.configurations(parameters).anyMatch(conf -> !SecretTls.made(conf))) {
             throw new IllegalArgumentException(
                     "The Parameters have a TlsConf, and TLS from the secret would replace it: remove the TlsConf, or do not call tlsFromSecret()");
         }
+    }
+
+    /**
+     * Checks that every port has mutual TLS, unless the network is trusted. The plugin cannot choose TLS for the
+     * application, because that would lock out the application's own clients.
+     */
+    void protectsItsPorts() {
+        List<String> exposed = ServerPorts.exposed(properties, parameters);
+        if (hasSecretTls || isNetworkTrusted || exposed.isEmpty()) {
+            return;
+        }
+        throw new IllegalArgumentException(
+                """
+                The server would listen without mutual TLS at the %s. Make the same choice on all members:
+                1. TLS from the secret: call tlsFromSecret() on the plugin's builder, as in \
+                configurePlugin(options -> options.tlsFromSecret()), and set no TlsConf. Each RaftClient then needs \
+                setParameters(FileReplicationPlugin.tlsParameters(secrets, clusterName)).
+                2. Your own certificates: pass a mutual GrpcTlsConfig to GrpcConfigKeys.TLS.setConf, and also to \
+                setTlsConf of NettyConfigKeys.DataStream.Server and .Client, because the TLS of gRPC does not cover \
+                the data port.
+                3. A trusted network: call FileReplicationConfigKeys.setInsecureNetwork(properties, true), or set %s.
+                Members with and without TLS cannot connect to each other. So a running cluster, even one that is \
+                adding this library, takes the third choice first, and enables TLS in a later rollout\
+                """.formatted(String.join(" and the ", exposed), SecretTls.INSECURE_NETWORK_KEY));
     }
 
     /** With Ratis's other transport, nothing corrects the errors of a follower: see {@link AppendEntriesFix}. */

@@ -102,7 +102,7 @@ public final class TlsFiles {
     }
 
     /** Returns the TLS configurations of all ports and clients. */
-    static Stream<TlsConf> configurations(Parameters parameters) {
+    public static Stream<TlsConf> configurations(Parameters parameters) {
         return Stream.of(
                         GrpcConfigKeys.TLS.conf(parameters),
                         GrpcConfigKeys.Server.tlsConf(parameters),

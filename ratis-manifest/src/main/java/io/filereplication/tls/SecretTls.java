@@ -20,6 +20,9 @@ import org.jspecify.annotations.Nullable;
  * uses Java's, because only there can {@link TlsConnections} find its connections. Thread-safe.
  */
 public final class SecretTls {
+    /** The setting that says that the network is trusted, so that a port may lack mutual TLS. */
+    public static final String INSECURE_NETWORK_KEY = "file.replication.insecure.network";
+
     static final String PROTOCOL = "TLSv1.3";
 
     private static final String PARAMETER = "file.replication.secret-tls";

@@ -145,10 +145,14 @@ public final class TlsProbe {
     }
 
     private Optional<String> otherSetting(Kind other) {
-        return other == own
-                ? Optional.empty()
-                : Optional.of("it uses " + other.text + ", and this node uses " + own.text
-                        + ": give all members the same node.tls settings");
+        if (other == own) {
+            return Optional.empty();
+        }
+        String wayOut = other == Kind.NONE || own == Kind.NONE
+                ? "give all members the same TLS settings. In a cluster without TLS, set "
+                        + SecretTls.INSECURE_NETWORK_KEY + " to true on each member, and enable TLS in a later rollout"
+                : "give all members the same node.tls settings";
+        return Optional.of("it uses " + other.text + ", and this node uses " + own.text + ": " + wayOut);
     }
 
     /** One connection, which notes the first byte and the certificate of the server. */

@@ -343,7 +343,15 @@ class CopiedDirectoryTest {
                 .map(EmbeddedMember::entry)
                 .collect(joining(","));
         return FileReplicationNode.newBuilder()
-                .configure(self.data(), Map.of(key, self.id().toString(), "node.peers", peers));
+                .configure(
+                        self.data(),
+                        Map.of(
+                                key,
+                                self.id().toString(),
+                                "node.peers",
+                                peers,
+                                FileReplicationConfigKeys.INSECURE_NETWORK_KEY,
+                                "true"));
     }
 
     private static Said fr(EmbeddedMember self, String... command) throws IOException {

@@ -30,7 +30,10 @@ import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.NetUtils;
 
-/** The addresses and directories of one member of a {@link LocalCluster}, and a builder for each way to run it. */
+/**
+ * The addresses and directories of one member of a {@link LocalCluster}, and a builder for each way to run it. Its
+ * properties and builders have no TLS unless the test adds it.
+ */
 public record EmbeddedMember(RaftPeer peer, Path data, Path raft) {
     /** Chooses free ports, and writes the secret. */
     public static EmbeddedMember of(String id, Path parent) throws IOException {
@@ -81,9 +84,16 @@ public record EmbeddedMember(RaftPeer peer, Path data, Path raft) {
         Trees.delete(files());
     }
 
+    /** The defaults in a trusted network. Nodes start faster without TLS, and accept a plain Ratis client. */
+    public static RaftProperties withoutTls() {
+        RaftProperties properties = new RaftProperties();
+        FileReplicationConfigKeys.setInsecureNetwork(properties, true);
+        return properties;
+    }
+
     /** Ratis's defaults, with this member's Raft port and directory. */
     public RaftProperties plainProperties() {
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = withoutTls();
         RaftServerConfigKeys.setStorageDir(properties, List.of(raft.toFile()));
         GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
         GrpcConfigKeys.Server.setPort(properties, raftPort());
@@ -138,6 +148,7 @@ public record EmbeddedMember(RaftPeer peer, Path data, Path raft) {
                 .setGroup(group)
                 .setStorageRoot(files())
                 .setRaftDirectory(raft)
+                .setProperties(withoutTls())
                 .setSecrets(ClusterSecrets.fromFile(data.resolve("secret")));
     }
 
@@ -157,6 +168,7 @@ public record EmbeddedMember(RaftPeer peer, Path data, Path raft) {
     public FileReplicationNode.Builder configured(List<EmbeddedMember> all, String... keysAndValues) {
         String peers = all.stream().map(EmbeddedMember::entry).collect(Collectors.joining(","));
         Map<String, String> settings = new HashMap<>(Map.of("node.machine", id().toString(), "node.peers", peers));
+        settings.put(FileReplicationConfigKeys.INSECURE_NETWORK_KEY, "true");
         for (int i = 0; i < keysAndValues.length; i += 2) {
             settings.put(keysAndValues[i], keysAndValues[i + 1]);
         }

@@ -158,6 +158,7 @@ public final class LocalCluster implements AutoCloseable {
         settings.put(NodeKeys.ID, "n1");
         settings.put(NodeKeys.PEERS, "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next());
         settings.put(NodeKeys.HTTP, ProcessSettings.OFF);
+        settings.put(FileReplicationConfigKeys.INSECURE_NETWORK_KEY, "true");
         RunningNode node = closeLater(RunningNode.start(ProcessSettings.of(home, settings)));
         List<String> check = List.of("status", "--check", "--dir", home.toString());
         await("the node is ready")

@@ -48,7 +48,7 @@ class LongLogTest {
 
     @Test
     void aFewLargeChangesCauseSnapshotsAndAPurge() throws Exception {
-        try (FileReplicationNode node = node(new RaftProperties())) {
+        try (FileReplicationNode node = node(EmbeddedMember.withoutTls())) {
             RaftServer.Division division = node.server().getDivision(id);
 
             writeSnapshots(node.files(), division, 2);
@@ -104,7 +104,7 @@ class LongLogTest {
     /** The log between two snapshots is small here, but the complete log is not. */
     @Test
     void frequentSnapshotsPurgeALargeLogDespiteTheGap() throws Exception {
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = EmbeddedMember.withoutTls();
         RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, 8);
         RaftServerConfigKeys.Log.setPurgeGap(properties, 1_000_000);
         try (FileReplicationNode node = node(properties)) {
@@ -129,7 +129,7 @@ class LongLogTest {
 
     @Test
     void neitherAnOperatorNorAStopPurgesBeyondTheOlderSnapshot() throws Exception {
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = EmbeddedMember.withoutTls();
         RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("1KB"));
         long older;
         try (FileReplicationNode node = node(properties)) {
@@ -162,7 +162,7 @@ class LongLogTest {
      */
     @Test
     void anOperatorGetsTheNewestSnapshotWhileAPurgeIsDue() throws Exception {
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = EmbeddedMember.withoutTls();
         RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, 4);
         try (FileReplicationNode node = node(properties)) {
             RaftServer.Division division = node.server().getDivision(id);

@@ -54,7 +54,7 @@ class MovedMemberTest {
     }
 
     private FileReplicationNode.Builder node(EmbeddedMember self, EmbeddedMember... listed) throws IOException {
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = EmbeddedMember.withoutTls();
         RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, 20);
         RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("1KB"));
         RaftServerConfigKeys.Log.setPurgeGap(properties, 1);

@@ -73,7 +73,7 @@ class OpenSnapshotsTest {
     }
 
     private void build(boolean shipsSnapshots) throws Exception {
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = EmbeddedMember.withoutTls();
         RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
         RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);
         RaftServerConfigKeys.setStorageDir(

@@ -29,7 +29,7 @@ public final class PluginSyncs {
     private PluginSyncs() {}
 
     private static RaftProperties properties(Trace trace) {
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = EmbeddedMember.withoutTls();
         RaftServerConfigKeys.setStorageDir(properties, List.of(trace.directory().toFile()));
         return properties;
     }

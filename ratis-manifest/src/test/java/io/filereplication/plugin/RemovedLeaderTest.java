@@ -59,7 +59,7 @@ class RemovedLeaderTest {
     }
 
     private static RaftProperties frequentPurges() {
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = EmbeddedMember.withoutTls();
         RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, 20);
         RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("1KB"));
         RaftServerConfigKeys.Log.setPurgeGap(properties, 1);

@@ -304,7 +304,17 @@ class ReplacedMachineTest {
 
     private static FileReplicationNode.Builder configured(Path data, String peers, String name) {
         return FileReplicationNode.newBuilder()
-                .configure(data, Map.of("node.peers", peers, "node.machine", name, "node.join", "true"));
+                .configure(
+                        data,
+                        Map.of(
+                                "node.peers",
+                                peers,
+                                "node.machine",
+                                name,
+                                "node.join",
+                                "true",
+                                FileReplicationConfigKeys.INSECURE_NETWORK_KEY,
+                                "true"));
     }
 
     private String peers() {

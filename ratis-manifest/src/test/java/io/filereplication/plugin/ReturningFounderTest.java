@@ -387,8 +387,8 @@ class ReturningFounderTest {
     }
 
     private FileReplicationNode startNode(EmbeddedMember member, EmbeddedMember... listed) throws IOException {
-        return cluster.start(
-                member.nodeBuilder(cluster.group(listed)).setProperties(withSingleEntries(new RaftProperties())));
+        return cluster.start(member.nodeBuilder(cluster.group(listed))
+                .setProperties(withSingleEntries(EmbeddedMember.withoutTls())));
     }
 
     private static RaftProperties withSingleEntries(RaftProperties properties) {

@@ -44,7 +44,7 @@ class RolledBackNodeTest {
     }
 
     private FileReplicationNode.Builder settings(EmbeddedMember member) throws IOException {
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = EmbeddedMember.withoutTls();
         properties.set("raft.server.rpc.first-election.timeout.min", "300ms");
         properties.set("raft.server.rpc.first-election.timeout.max", "900ms");
         properties.set("raft.server.rpc.timeout.min", "1s");

@@ -22,13 +22,11 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import javax.net.ssl.KeyManager;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.GrpcFactory;
-import org.apache.ratis.grpc.GrpcTlsConfig;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
@@ -81,7 +79,6 @@ class SetupCheckTest {
     private RaftPeer self = member.peer();
     private RaftPeer other = newPeer("n2");
     private Consumer<FileReplicationPlugin.Builder> pluginChange = builder -> {};
-    private Runnable afterBuild = () -> {};
     private boolean shipsSnapshots = true;
     private Parameters parameters;
     private FileReplicationPlugin plugin;
@@ -123,7 +120,6 @@ class SetupCheckTest {
                 .setGroup(RaftGroup.valueOf(GROUP, self, other));
         change.accept(builder);
         RaftServer server = cluster.start(builder);
-        afterBuild.run();
         plugin.start(server);
         return server;
     }
@@ -253,22 +249,6 @@ class SetupCheckTest {
         cluster.stopAll();
         RaftConfigKeys.Rpc.setType(properties, SupportedRpcType.NETTY);
         start(this::withRegistry);
-    }
-
-    @Test
-    void warnsThatTheTlsOfGrpcDoesNotCoverTheFiles() throws Exception {
-        // The server has read its settings by then, so it really listens only on loopback.
-        afterBuild = () -> {
-            GrpcConfigKeys.TLS.setConf(parameters, new GrpcTlsConfig((KeyManager) null, null, true));
-            GrpcConfigKeys.Server.setHost(properties, "0.0.0.0");
-            NettyConfigKeys.DataStream.setHost(properties, "0.0.0.0");
-        };
-
-        start();
-
-        assertThat(logged())
-                .contains("WARN", "files are sent unencrypted", "NettyConfigKeys.DataStream.Server")
-                .doesNotContain("tlsFromSecret", "open to anybody");
     }
 
     /** A reverse lookup would give "localhost". A server that is no member yet describes itself in another way. */

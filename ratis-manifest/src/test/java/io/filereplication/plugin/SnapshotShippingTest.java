@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 class SnapshotShippingTest {
     private static final RaftGroupId GROUP = RaftGroupId.randomId();
 
-    private final RaftProperties properties = new RaftProperties();
+    private final RaftProperties properties = EmbeddedMember.withoutTls();
 
     private static class Fetching extends BaseStateMachine {
         @Override

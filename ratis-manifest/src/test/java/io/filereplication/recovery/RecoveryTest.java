@@ -18,6 +18,7 @@ import io.filereplication.ids.MemberName;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.RaftDirectory;
+import io.filereplication.plugin.EmbeddedMember;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.plugin.LocalCluster;
 import io.filereplication.plugin.RecoveryReport;
@@ -420,6 +421,7 @@ class RecoveryTest {
                 .setGroup(RaftGroup.valueOf(GROUP, peers))
                 .setStorageRoot(home.resolve("n" + number + "/files"))
                 .setRaftDirectory(home.resolve("n" + number + "/raft"))
+                .setProperties(EmbeddedMember.withoutTls())
                 .setSecrets(ClusterSecrets.of(
                         "test", "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8)));
     }

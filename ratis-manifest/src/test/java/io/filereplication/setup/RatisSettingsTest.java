@@ -111,8 +111,8 @@ class RatisSettingsTest {
             harmless raft.grpc.use-epoll: the kind of sockets
             adapted  raft.grpc.message.size.max: SnapshotChunkFix; Ratis itself requires space for an entry
             harmless raft.grpc.flow.control.window: the speed of Raft's messages
-            adapted  raft.grpc.admin.host: BuiltServer warns if the port is unprotected
-            adapted  raft.grpc.client.host: BuiltServer warns if the port is unprotected
+            harmless raft.grpc.admin.host: the port needs TLS at every address
+            harmless raft.grpc.client.host: the port needs TLS at every address
             rejected raft.grpc.admin.port: unless the peer names it; see also ServiceAddresses
             rejected raft.grpc.client.port: unless the peer names it; see also ServiceAddresses
             harmless raft.grpc.client.worker-group.size: a number of threads

@@ -107,6 +107,7 @@ final class StoredApplication implements AutoCloseable {
                 "raft.server.storage.dir", home.resolve(id).resolve("raft").toString());
         properties.set("raft.grpc.server.host", host(id));
         properties.set("raft.grpc.server.port", "22301");
+        properties.set("file.replication.insecure.network", "true");
         properties.set("raft.server.rpc.timeout.min", "1s");
         properties.set("raft.server.rpc.timeout.max", "2s");
         properties.set("raft.server.log.preallocated.size", "64KB");

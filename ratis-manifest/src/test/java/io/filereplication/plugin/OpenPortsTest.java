@@ -1,0 +1,238 @@
+package io.filereplication.plugin;
+
+import static io.filereplication.plugin.FileReplicationConfigKeys.INSECURE_NETWORK_KEY;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.filereplication.setup.CertificateBundle;
+import io.filereplication.testing.FreePorts;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.IOException;
+import java.util.List;
+import java.util.Map;
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.GrpcTlsConfig;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.retry.RetryPolicies;
+import org.apache.ratis.rpc.SupportedRpcType;
+import org.apache.ratis.security.TlsConf.CertificatesConf;
+import org.apache.ratis.security.TlsConf.PrivateKeyConf;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.util.TimeDuration;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Every port of Ratis has mutual TLS, even on loopback, unless the user says that the network is trusted. */
+@Tag("slow")
+class OpenPortsTest {
+    @AutoClose
+    private final LocalCluster cluster = new LocalCluster();
+
+    private final EmbeddedMember member = cluster.member("n1");
+    private final RaftGroup group = cluster.group(member);
+    private final RaftProperties untrusted = member.prepareForPlugin(member.properties());
+
+    OpenPortsTest() {
+        untrusted.unset(INSECURE_NETWORK_KEY);
+    }
+
+    @Test
+    void aNodeOnLoopbackAdmitsOnlyClientsWithTheSecret() throws Exception {
+        FileReplicationNode node = cluster.start(FileReplicationNode.newBuilder()
+                .configure(member.data(), Map.of("node.peers", member.entry(), "node.machine", "n1")));
+
+        assertNeedsTheSecret(node.plugin());
+    }
+
+    @Test
+    void aNodeInATrustedNetworkAdmitsEveryClient() throws Exception {
+        FileReplicationNode node = cluster.start(member.nodeBuilder(group));
+
+        assertThat(listGroups(new Parameters())).containsExactly(cluster.id());
+        assertThat(node.prometheusMetrics()).containsPattern("network_unprotected\\S* 1\n");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"node.tls", "TlsConf", "tlsFromSecret"})
+    void aTrustedNetworkKeepsTheTlsThatTheUserHasConfigured(String way) throws Exception {
+        FileReplicationPlugin plugin = switch (way) {
+            case "node.tls" ->
+                cluster.start(member.configured(List.of(member), "node.tls", "secret"))
+                        .plugin();
+            case "TlsConf" ->
+                cluster.start(member.nodeBuilder(group).setParameters(tlsOfSecret()))
+                        .plugin();
+            default ->
+                cluster.start(member.builder(group).configurePlugin(options -> options.tlsFromSecret()))
+                        .plugin();
+        };
+
+        assertNeedsTheSecret(plugin);
+    }
+
+    @Test
+    void aServerRejectsEachStartWithoutAChoiceAndNamesAllThree() throws Exception {
+        assertServerIsRejected();
+        assertThat(member.raft()).doesNotExist();
+        assertThat(member.files()).doesNotExist();
+
+        cluster.put(cluster.start(member.builder(group)).group(cluster.id()), "a");
+        cluster.stop(member);
+
+        assertServerIsRejected();
+    }
+
+    private void assertServerIsRejected() {
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> cluster.build(member.builder(group).setProperties(untrusted)))
+                .withMessageContainingAll(
+                        member.peer().getAddress(),
+                        member.peer().getDataStreamAddress(),
+                        "configurePlugin(options -> options.tlsFromSecret())",
+                        "GrpcConfigKeys.TLS.setConf",
+                        "setInsecureNetwork(properties, true)",
+                        INSECURE_NETWORK_KEY,
+                        "later rollout");
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "default, data port",
+        "stream, address",
+        "one-way stream, address",
+        "server client stream, admin address",
+        "server admin stream, client address"
+    })
+    void thePluginNamesThePortThatTheCertificatesDoNotCover(String roles, String port) throws Exception {
+        FileReplicationPlugin.Builder plugin = member.pluginBuilder(withAllPorts(), certificates(roles));
+
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> cluster.closeLater(plugin.build()))
+                .withMessageContaining("without mutual TLS at the " + port + " 127.0.0.1:");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"default stream", "server admin client stream"})
+    void thePluginAcceptsCertificatesThatCoverEveryPort(String roles) throws Exception {
+        cluster.closeLater(
+                member.pluginBuilder(withAllPorts(), certificates(roles)).build());
+    }
+
+    @Test
+    void tlsFromTheSecretReplacesNoCertificatesOfANode() throws Exception {
+        FileReplicationNode.Builder node =
+                member.nodeBuilder(group).setProperties(new RaftProperties()).setParameters(certificates("default"));
+
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> cluster.build(node))
+                .withMessageContaining("without mutual TLS at the data port");
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> cluster.build(node.tlsFromSecret()))
+                .withMessageContaining("remove the TlsConf");
+    }
+
+    /** Only a server that has run before may use that transport at all. */
+    @Test
+    void theCertificatesOfGrpcDoNotCoverAnotherTransport() throws Exception {
+        cluster.put(cluster.start(member.builder(group)).group(cluster.id()), "a");
+        cluster.stop(member);
+        RaftConfigKeys.Rpc.setType(untrusted, SupportedRpcType.NETTY);
+        FileReplicationPlugin.Builder plugin = member.pluginBuilder(untrusted, certificates("default stream"));
+
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> cluster.closeLater(plugin.build()))
+                .withMessageContainingAll("TLS works only with GRPC", INSECURE_NETWORK_KEY);
+    }
+
+    /** In a group of one, other mistakes are only logged. */
+    @Test
+    void thePluginDoesNotStartInAServerThatLacksItsTls() throws Exception {
+        FileReplicationPlugin plugin = cluster.closeLater(member.pluginBuilder(untrusted, new Parameters())
+                .tlsFromSecret()
+                .build());
+        RaftServer server = cluster.start(
+                member.ratisBuilder(untrusted, new Parameters(), plugin.registry(id -> new BaseStateMachine()))
+                        .setGroup(group));
+
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> plugin.start(server))
+                .withMessageContainingAll("TLS", "setParameters(parameters)");
+    }
+
+    private void assertNeedsTheSecret(FileReplicationPlugin plugin) throws IOException {
+        assertThatThrownBy(() -> listGroups(new Parameters())).hasMessageContaining("UNAVAILABLE");
+        assertThat(listGroups(tlsOfSecret())).isNotEmpty();
+        assertThat(plugin.prometheusMetrics()).containsPattern("network_unprotected\\S* 0\n");
+    }
+
+    private List<RaftGroupId> listGroups(Parameters tls) throws IOException {
+        RaftProperties patient = new RaftProperties();
+        patient.set("raft.client.rpc.request.timeout", "60s");
+        try (RaftClient client = RaftClient.newBuilder()
+                .setRaftGroup(group)
+                .setProperties(patient)
+                .setParameters(tls)
+                .setRetryPolicy(RetryPolicies.retryUpToMaximumCountWithFixedSleep(3, TimeDuration.ONE_MILLISECOND))
+                .build()) {
+            return client.getGroupManagementApi(member.id()).list().getGroupIds();
+        }
+    }
+
+    private Parameters tlsOfSecret() throws IOException {
+        return FileReplicationPlugin.tlsParameters(
+                ClusterSecrets.fromFile(member.data().resolve("secret")), "");
+    }
+
+    private RaftProperties withAllPorts() {
+        GrpcConfigKeys.Admin.setHost(untrusted, "127.0.0.1");
+        GrpcConfigKeys.Admin.setPort(untrusted, FreePorts.next());
+        GrpcConfigKeys.Client.setHost(untrusted, "127.0.0.1");
+        GrpcConfigKeys.Client.setPort(untrusted, FreePorts.next());
+        return untrusted;
+    }
+
+    /** Returns the TLS settings of an application for these roles of Ratis. */
+    private Parameters certificates(String roles) throws IOException {
+        GrpcTlsConfig mutual = certificate(true);
+        Parameters parameters = new Parameters();
+        for (String role : roles.split(" ", -1)) {
+            switch (role) {
+                case "default" -> GrpcConfigKeys.TLS.setConf(parameters, mutual);
+                case "one-way" -> GrpcConfigKeys.TLS.setConf(parameters, certificate(false));
+                case "server" -> GrpcConfigKeys.Server.setTlsConf(parameters, mutual);
+                case "client" -> GrpcConfigKeys.Client.setTlsConf(parameters, mutual);
+                case "admin" -> GrpcConfigKeys.Admin.setTlsConf(parameters, mutual);
+                case "stream" -> {
+                    NettyConfigKeys.DataStream.Server.setTlsConf(parameters, mutual);
+                    NettyConfigKeys.DataStream.Client.setTlsConf(parameters, mutual);
+                }
+                default -> throw new IllegalArgumentException(role);
+            }
+        }
+        return parameters;
+    }
+
+    private GrpcTlsConfig certificate(boolean isMutual) throws IOException {
+        GrpcTlsConfig.Builder builder = GrpcTlsConfig.newBuilder();
+        builder.setName("own")
+                .setPrivateKey(new PrivateKeyConf(CertificateBundle.KEY.toFile()))
+                .setKeyCertificates(
+                        new CertificatesConf(CertificateBundle.write(cluster.directory(), "own intermediate")
+                                .toFile()))
+                .setTrustCertificates(new CertificatesConf(CertificateBundle.ROOT.toFile()))
+                .setMutualTls(isMutual);
+        return builder.build();
+    }
+}
