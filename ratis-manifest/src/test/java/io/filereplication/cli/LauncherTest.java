@@ -29,17 +29,33 @@ class LauncherTest {
     @ParameterizedTest
     @CsvSource({"sh, linux-gnu, C.UTF-8", "bash, darwin23, none"})
     void findsItsInstallationAndJavaThroughLinks(String shell, String system, String locale) throws Exception {
+        List<String> printed = run(shell, system, "ls");
+
+        Path jar = directory.resolve("my fr/lib/file-replication.jar").toRealPath();
+        assertThat(printed)
+                .startsWith(locale, "-XX:SharedArchiveFile=" + jar.resolveSibling("classes-21.0.1+12-3.jsa"))
+                .endsWith("-jar", jar.toString(), "ls", "a b");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"get, true", "backup, true", "ls, false"})
+    void aCommandThatHashesFilesGetsTheOptimizingCompiler(String command, boolean hashes) throws Exception {
+        assertThat(run("sh", "linux-gnu", command).contains("-XX:TieredStopAtLevel=1"))
+                .isEqualTo(!hashes);
+    }
+
+    private List<String> run(String shell, String system, String command) throws Exception {
         file("tools/readlink", "#!/bin/sh\n[ \"$1\" != -f ] && PATH=${PATH#*:} exec readlink \"$@\"\n");
         file("tools/wc", "#!/bin/sh\necho '       3'\n");
         file("jdk/bin/java", "#!/bin/sh\nprintf '%s\\n' \"${LC_ALL-none}\" \"$@\"\n");
         file("jdk/release", "JAVA_RUNTIME_VERSION=\"21.0.1+12\"\n");
         Path launcher = file("my fr/bin/fr", Files.readString(Path.of("src/distribution/bin/fr")));
-        Path jar = file("my fr/lib/file-replication.jar", "jar").toRealPath();
+        file("my fr/lib/file-replication.jar", "jar");
         Files.createSymbolicLink(directory.resolve("tools/java"), Path.of("../jdk/bin/java"));
         Files.createSymbolicLink(directory.resolve("tools/fr"), launcher);
         Files.createSymbolicLink(directory.resolve("fr"), Path.of("tools/fr"));
         Path output = directory.resolve("output");
-        ProcessBuilder builder = new ProcessBuilder(shell, "fr", "ls", "a b")
+        ProcessBuilder builder = new ProcessBuilder(shell, "fr", command, "a b")
                 .directory(directory.toFile())
                 .redirectErrorStream(true)
                 .redirectOutput(output.toFile());
@@ -54,8 +70,6 @@ class LauncherTest {
             process.destroyForcibly();
         }
 
-        assertThat(Files.readAllLines(output))
-                .startsWith(locale, "-XX:SharedArchiveFile=" + jar.resolveSibling("classes-21.0.1+12-3.jsa"))
-                .endsWith("-jar", jar.toString(), "ls", "a b");
+        return Files.readAllLines(output);
     }
 }

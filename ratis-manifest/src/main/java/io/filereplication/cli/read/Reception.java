@@ -21,12 +21,14 @@ final class Reception {
     }
 
     void take(ByteString data) throws CommandFailure {
+        // One copy serves both uses, each of which would otherwise make its own.
+        byte[] bytes = data.toByteArray();
         try {
-            data.writeTo(out);
+            out.write(bytes);
         } catch (IOException e) {
             throw ExitCode.FAILED.because("The target cannot be written: " + e.getMessage(), e);
         }
-        digest.update(data.asReadOnlyByteBuffer());
+        digest.update(bytes);
         receivedBytes += data.size();
     }
 

@@ -6,7 +6,11 @@ import java.nio.ByteBuffer;
 import java.nio.channels.ByteChannel;
 import java.nio.charset.StandardCharsets;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.com.google.protobuf.CodedInputStream;
+import org.apache.ratis.thirdparty.com.google.protobuf.CodedOutputStream;
 import org.apache.ratis.thirdparty.com.google.protobuf.MessageLite;
+import org.apache.ratis.thirdparty.com.google.protobuf.Parser;
+import org.apache.ratis.thirdparty.com.google.protobuf.UnsafeByteOperations;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -80,18 +84,17 @@ public final class MessageChannel implements AutoCloseable {
      * waiting for its effect.
      */
     public void queue(MessageLite message) throws IOException {
-        byte[] bytes = message.toByteArray();
-        if (bytes.length > MAX_MESSAGE_BYTES) {
-            throw new IOException("A message of " + bytes.length + " bytes, the limit is " + MAX_MESSAGE_BYTES);
+        int length = message.getSerializedSize();
+        if (length > MAX_MESSAGE_BYTES) {
+            throw new IOException("A message of " + length + " bytes, the limit is " + MAX_MESSAGE_BYTES);
         }
-        if (LENGTH_BYTES + bytes.length <= unsent.remaining()) {
-            unsent.putInt(bytes.length).put(bytes);
+        ByteBuffer framed = ByteBuffer.allocate(LENGTH_BYTES + length).putInt(0, length);
+        message.writeTo(CodedOutputStream.newInstance(framed.array(), LENGTH_BYTES, length));
+        if (framed.remaining() <= unsent.remaining()) {
+            unsent.put(framed);
         } else {
             flush();
-            write(ByteBuffer.allocate(LENGTH_BYTES + bytes.length)
-                    .putInt(bytes.length)
-                    .put(bytes)
-                    .flip());
+            write(framed);
         }
     }
 
@@ -124,7 +127,14 @@ public final class MessageChannel implements AutoCloseable {
         if (body == null) {
             throw new EOFException("The connection ended inside a message");
         }
-        return ByteString.copyFrom(body);
+        return UnsafeByteOperations.unsafeWrap(body);
+    }
+
+    /** Parses a message without copying the bytes of a file in it. */
+    public static <T> T parse(Parser<T> parser, ByteString message) throws IOException {
+        CodedInputStream in = message.newCodedInput();
+        in.enableAliasing(true);
+        return parser.parseFrom(in);
     }
 
     private void write(ByteBuffer bytes) throws IOException {
