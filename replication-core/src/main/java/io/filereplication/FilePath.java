@@ -242,9 +242,12 @@ public final class FilePath implements Comparable<FilePath> {
         return Arrays.hashCode(utf8);
     }
 
-    /** Returns the path for a log line, with format characters escaped. */
+    /**
+     * Returns the whole path for people. Unlike {@link #value}, escapes the characters that hide, reorder or break a
+     * line of text.
+     */
     @Override
     public String toString() {
-        return Utf8.printable(value());
+        return Utf8.listed(value());
     }
 }

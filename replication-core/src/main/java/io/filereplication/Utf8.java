@@ -4,6 +4,8 @@ import java.nio.ByteBuffer;
 import java.nio.CharBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /** Strict UTF-8 encoding and decoding. Rejects malformed text, which {@link String#getBytes} would replace silently. */
 @Internal
@@ -12,6 +14,10 @@ public final class Utf8 {
     public static final String BYTE_ORDER_MARK = "\ufeff";
 
     private static final int MAX_PRINTED = 200;
+    private static final int NON_JOINER = 0x200c;
+    private static final int JOINER = 0x200d;
+    /** Only the format characters of the planes 1 and 14 have five digits. */
+    private static final Pattern ESCAPE = Pattern.compile("\\\\u((?:1(?!80e)|e)?[0-9a-f]{4})");
 
     private Utf8() {}
 
@@ -55,21 +61,42 @@ public final class Utf8 {
      * control and format characters, line separators and unpaired surrogates as {@code \}{@code uXXXX}.
      */
     static String printable(String text) {
-        StringBuilder out = new StringBuilder(Math.min(text.length(), MAX_PRINTED) + 2);
+        if (text.codePointCount(0, text.length()) <= MAX_PRINTED) {
+            return listed(text);
+        }
+        return listed(text.substring(0, text.offsetByCodePoints(0, MAX_PRINTED))) + "...";
+    }
+
+    /** Like {@link #printable}, but never truncates. */
+    public static String listed(String text) {
+        StringBuilder out = new StringBuilder(text.length());
         for (int i = 0; i < text.length(); i += Character.charCount(text.codePointAt(i))) {
-            if (i >= MAX_PRINTED) {
-                return out.append("...").toString();
-            }
             int codePoint = text.codePointAt(i);
-            switch (Character.getType(codePoint)) {
-                case Character.CONTROL,
-                        Character.FORMAT,
-                        Character.LINE_SEPARATOR,
-                        Character.PARAGRAPH_SEPARATOR,
-                        Character.SURROGATE -> out.append(String.format("\\u%04x", codePoint));
-                default -> out.appendCodePoint(codePoint);
+            if (Character.isISOControl(codePoint)
+                    || Character.getType(codePoint) == Character.SURROGATE
+                    || isLayout(codePoint)) {
+                out.append(String.format("\\u%04x", codePoint));
+            } else {
+                out.appendCodePoint(codePoint);
             }
         }
         return out.toString();
+    }
+
+    /** Reverses {@link #listed} for a path. That is unambiguous, because a path has no backslash. */
+    public static String unlisted(String text) {
+        return ESCAPE.matcher(text).replaceAll(escape -> {
+            int codePoint = Integer.parseInt(escape.group(1), 16);
+            return isLayout(codePoint) ? Character.toString(codePoint) : Matcher.quoteReplacement(escape.group());
+        });
+    }
+
+    /** Returns true if the character can hide, reorder or break text. Joiners belong to the words of many scripts. */
+    private static boolean isLayout(int codePoint) {
+        return switch (Character.getType(codePoint)) {
+            case Character.FORMAT -> codePoint != NON_JOINER && codePoint != JOINER;
+            case Character.LINE_SEPARATOR, Character.PARAGRAPH_SEPARATOR -> true;
+            default -> false;
+        };
     }
 }

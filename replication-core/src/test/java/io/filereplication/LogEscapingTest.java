@@ -21,6 +21,17 @@ class LogEscapingTest {
     }
 
     @Test
+    void everyShownPathLeadsBackToItsPath() {
+        for (int codePoint = 0xa0; codePoint < 0xf0000; codePoint++) {
+            if (Character.getType(codePoint) == Character.FORMAT) {
+                String name = Character.toString(codePoint) + "1";
+                assertThat(Utf8.unlisted(FilePath.of(name).toString())).isEqualTo(name);
+            }
+        }
+        assertThat(Utf8.unlisted("\\u0041")).isEqualTo("\\u0041");
+    }
+
+    @Test
     void whatIsRefusedIsShownEscapedInTheError() {
         assertThatThrownBy(() -> FilePath.of("a\nb")).hasMessageContaining("'a\\u000ab'");
         assertThatThrownBy(() -> FilePath.of("a\ud800")).hasMessageContaining("'a\\ud800'");

@@ -29,7 +29,9 @@ class LogStartsAgainIT {
             commands.stop("n1");
             TestCluster.wipe(commands.directory("n1").resolve("raft"));
             commands.startMembers("n1");
-            commands.await("n1 takes commands", () -> commands.on("n1", "ls").code() == 0);
+            commands.await(
+                    "n1 takes commands",
+                    () -> commands.on("n1", "ls", "--local").code() == 0);
 
             commands.on("n1", "put", commands.file("new", "NEW").toString(), "current.txt")
                     .succeeds();
@@ -54,7 +56,9 @@ class LogStartsAgainIT {
                 TestCluster.wipe(commands.directory(id).resolve("raft"));
             }
             commands.startMembers("n1", "n2");
-            commands.await("n1 takes commands", () -> commands.on("n1", "ls").code() == 0);
+            commands.await(
+                    "n1 takes commands",
+                    () -> commands.on("n1", "ls", "--local").code() == 0);
 
             put(commands, "n1", "NEW", "late.txt", "--copies", "2");
             put(commands, "n1", "SAME", "same.txt", "--copies", "2");

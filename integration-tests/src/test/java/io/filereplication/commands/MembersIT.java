@@ -107,7 +107,8 @@ class MembersIT {
     }
 
     private static void awaitCommands(String id) {
-        commands.await(id + " takes commands", () -> commands.on(id, "ls").code() == 0);
+        commands.await(
+                id + " takes commands", () -> commands.on(id, "ls", "--local").code() == 0);
     }
 
     private static double members(Commands.Result result) throws Exception {

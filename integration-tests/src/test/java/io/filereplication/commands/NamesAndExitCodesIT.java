@@ -71,7 +71,7 @@ class NamesAndExitCodesIT {
     }
 
     private static boolean isUp(String id) throws Exception {
-        return commands.on(id, "ls").code() == 0;
+        return commands.on(id, "ls", "--local").code() == 0;
     }
 
     /** Each command gets a thread, because the common pool may have fewer threads than a test has commands. */
@@ -204,7 +204,7 @@ class NamesAndExitCodesIT {
                     inBackground("put", file.toString(), "path", viaRelay),
                     inBackground("rm", "path", viaRelay),
                     inBackground("member", "add", commands.peer("other"), viaRelay));
-            Future<Result> read = inBackground("get", "path", "-", "--wait", "60s", viaRelay);
+            Future<Result> read = inBackground("get", "path", "-", "--wait", "60s", "--local", viaRelay);
             commands.await(
                     "the node has four requests",
                     () -> relay.delivered(CommandCase.CHANGE) == 2

@@ -55,6 +55,7 @@ class SuspensionIT {
                                         leader,
                                         "get",
                                         "-r",
+                                        "--local",
                                         "d/",
                                         home.resolve("copy").toString())
                                 .err())

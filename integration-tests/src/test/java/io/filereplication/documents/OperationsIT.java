@@ -75,7 +75,7 @@ class OperationsIT {
                 JDK_JAVA_OPTIONS=-Dorg.apache.ratis.thirdparty.io.netty.handler.ssl.noOpenSsl=true start n2
                 fr put reports/small reports/unseen --dir n1 --copies 2
                 until fr status --dir n1 | tee refused | grep 'it uses TLS with certificates'; do sleep 1; done
-                fr ls reports/unseen --dir n2 > listed
+                fr ls reports/unseen --local --dir n2 > listed
                 ls n2/files/reports >> listed
                 """, "cp reports/small reports/unseen; same reports/unseen n2\n"));
         around.put("Undo a delete", List.of("""

@@ -92,7 +92,8 @@ class MixedClusterIT {
                 running.use(leader.equals("n1") ? present : released); // the snapshot comes from the other build
                 running.start(joins, arguments("--join", "--peer", running.peer(joins)));
                 running.await(
-                        joins + " takes commands", () -> running.on(joins, "ls").code() == 0);
+                        joins + " takes commands",
+                        () -> running.on(joins, "status", "--local").code() == 0);
                 running.on(leader, "member", "add", running.peer(joins)).succeeds();
                 running.awaitWell(joins);
                 assertThat(running.inRaftStorage(joins, "sm")).anyMatch(name -> name.startsWith("snapshot."));
@@ -167,7 +168,9 @@ class MixedClusterIT {
     /** The voter has the build of n1 and n2. It is added by n3, which has the other build, and removed by n1. */
     private void addAndRemoveAVoter(String id, Load load) throws Exception {
         commands.start(id, arguments("--join", "--peer", commands.peer(id)));
-        commands.await(id + " takes commands", () -> commands.on(id, "ls").code() == 0);
+        commands.await(
+                id + " takes commands",
+                () -> commands.on(id, "status", "--local").code() == 0);
         commands.on("n3", "member", "add", commands.peer(id), "--wait", "2m").succeeds();
         load.awaitWritesOn(List.of("n1"));
         commands.expectDeath(id); // A removed node may end by itself.

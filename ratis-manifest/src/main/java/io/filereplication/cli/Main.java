@@ -1,5 +1,6 @@
 package io.filereplication.cli;
 
+import io.filereplication.Utf8;
 import io.filereplication.cli.backup.BackupCommand;
 import io.filereplication.cli.backup.RestoreCommand;
 import io.filereplication.cli.change.ChangeCommand;
@@ -272,6 +273,7 @@ public final class Main {
             }
             return ArgumentCheck.duration(text);
         });
+        all.registerConverter(String.class, Utf8::unlisted);
         all.registerConverter(Instant.class, ArgumentCheck::time);
         all.setExecutionExceptionHandler((failure, command, parsed) -> failed(failure, streams.err(), parsed));
         all.setParameterExceptionHandler((e, unused) -> {

@@ -50,6 +50,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -124,9 +125,10 @@ public final class LocalFileReplication extends Writes {
     }
 
     @Override
-    public CompletableFuture<TreeResult> registerTreeAsync(String prefix, Attributes attributes) {
+    public CompletableFuture<TreeResult> registerTreeAsync(
+            String prefix, Predicate<String> selects, Attributes attributes) {
         prefixes.check(prefix);
-        return super.registerTreeAsync(prefix, attributes);
+        return super.registerTreeAsync(prefix, selects, attributes);
     }
 
     @Override
@@ -171,6 +173,12 @@ public final class LocalFileReplication extends Writes {
     public OpenFile openCurrent(FilePath path, Duration timeout)
             throws IOException, StorageException, InterruptedException {
         return new CurrentVersion(this, path, timeout, new Reading(node)).openAfter(currentIndex());
+    }
+
+    /** Returns true if a file is registered at {@code path}, and this node's filter leaves it out. */
+    public boolean excludes(FilePath path) {
+        FileEntry entry = get(path);
+        return entry != null && !node.puller().wants(entry);
     }
 
     private record Reading(LocalNode node) implements CurrentVersion.Host {

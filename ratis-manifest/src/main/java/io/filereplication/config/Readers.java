@@ -1,6 +1,7 @@
 package io.filereplication.config;
 
 import io.filereplication.disk.ReadAccess;
+import io.filereplication.log.Hints;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -79,12 +80,11 @@ public enum Readers {
             if (!permissions.contains(PosixFilePermission.OTHERS_EXECUTE)
                     && (this == EVERYONE || !permissions.contains(PosixFilePermission.GROUP_EXECUTE))) {
                 LOG.warn(
-                        "other users may not reach {}, because {} has the mode {}: run 'chmod {}+x {}', or set {} to another place",
+                        "other users may not reach {}, because {} has the mode {}: run {}, or set {} to another place",
                         root,
                         above,
                         PosixFilePermissions.toString(permissions),
-                        this == GROUP ? "g" : "o",
-                        above,
+                        Hints.command("chmod", this == GROUP ? "g+x" : "o+x", above.toString()),
                         NodeKeys.FILES);
             }
         }

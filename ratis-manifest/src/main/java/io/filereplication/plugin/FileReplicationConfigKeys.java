@@ -496,6 +496,11 @@ public interface FileReplicationConfigKeys {
          * limit.
          */
         private static OptionalLong limit(RaftProperties properties, String key, Consumer<String> log) {
+            String text = properties.getTrimmed(key);
+            if (text != null && text.matches(".*[KMGT]i?b")) {
+                throw new IllegalArgumentException(key + " is '" + text
+                        + "', which could mean bits or bytes: write bytes per second, such as 12MB for 100 Mbit/s");
+            }
             TimeDuration timeout = properties.getTimeDuration(
                     Fetch.PROGRESS_TIMEOUT_KEY, Fetch.PROGRESS_TIMEOUT_DEFAULT, TimeUnit.SECONDS);
             long seconds = Math.max(1, timeout.toLong(TimeUnit.SECONDS));

@@ -1,6 +1,7 @@
 package io.filereplication.s3;
 
 import io.filereplication.Utf8;
+import io.filereplication.log.Hints;
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
 import java.nio.file.FileSystemException;
@@ -187,8 +188,9 @@ final class KeysFile {
             throw new IOException(path + " is not a file of at most " + MAX_BYTES + " bytes: name the file of keys");
         }
         if (!permissions.endsWith("---")) {
-            throw new IOException(path + " has the permissions " + permissions
-                    + ": only its owner and group may have access, so run 'chmod o-rwx " + path + "'");
+            throw new IOException(
+                    path + " has the permissions " + permissions + ": only its owner and group may have access, so run "
+                            + Hints.command("chmod", "o-rwx", path.toString()));
         }
         try {
             return Files.readString(path);

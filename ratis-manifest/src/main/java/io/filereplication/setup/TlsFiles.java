@@ -1,5 +1,6 @@
 package io.filereplication.setup;
 
+import io.filereplication.log.Hints;
 import io.filereplication.tls.PemFiles;
 import java.io.File;
 import java.io.IOException;
@@ -126,8 +127,9 @@ public final class TlsFiles {
         } catch (IllegalArgumentException e) {
             throw new IllegalArgumentException(
                     what + file + " contains no certificate that begins with '-----BEGIN CERTIFICATE-----':"
-                            + " name another file, or convert this one with 'openssl x509 -inform DER -in " + file
-                            + " -out NEW_FILE'",
+                            + " name another file, or convert this one with "
+                            + Hints.command(
+                                    "openssl", "x509", "-inform", "DER", "-in", file.toString(), "-out", "NEW_FILE"),
                     e);
         }
     }
@@ -196,8 +198,9 @@ public final class TlsFiles {
     /** Returns why the file is not a key that Ratis can read, and how to make one. */
     private static String reason(File key) {
         String text = text(key);
-        String convert = ": convert it with 'openssl pkcs8 -topk8 -nocrypt -in " + key
-                + " -out NEW_FILE', and name the new file";
+        String convert = ": convert it with "
+                + Hints.command("openssl", "pkcs8", "-topk8", "-nocrypt", "-in", key.toString(), "-out", "NEW_FILE")
+                + ", and name the new file";
         if (text.contains("ENCRYPTED")) {
             return "has a password, and a node cannot ask for it" + convert;
         }

@@ -19,6 +19,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -45,6 +46,7 @@ final class TreeRegistration implements PutStore.Found {
 
     private final Scheduler scheduler;
     private final ManifestView manifest;
+    private final Predicate<String> selects;
     private final Registry registry;
     private final CompletableFuture<TreeResult> done = new CompletableFuture<>();
 
@@ -71,9 +73,10 @@ final class TreeRegistration implements PutStore.Found {
         List<CompletableFuture<FileEntry>> register(TreeRegistration tree, List<FilePath> paths);
     }
 
-    TreeRegistration(Scheduler scheduler, ManifestView manifest, Registry registry) {
+    TreeRegistration(Scheduler scheduler, ManifestView manifest, Predicate<String> selects, Registry registry) {
         this.scheduler = scheduler;
         this.manifest = manifest;
+        this.selects = selects;
         this.registry = registry;
     }
 
@@ -141,6 +144,9 @@ final class TreeRegistration implements PutStore.Found {
     /** Adds a file before {@link #begin}. */
     @Override
     public synchronized void file(FilePath path, long sizeBytes) {
+        if (!selects.test(path.value())) {
+            return;
+        }
         last.add(path);
         lastBytes += sizeBytes;
         if (last.size() >= BATCH_FILES || lastBytes >= BATCH_BYTES) {
@@ -151,7 +157,7 @@ final class TreeRegistration implements PutStore.Found {
     /** Counts a misnamed file or an unreadable directory as failed. */
     @Override
     public synchronized void other(Unregistrable object) {
-        if (!object.isFile()) {
+        if (!object.isFile() || !selects.test(object.name())) {
             return;
         }
         try {

@@ -23,6 +23,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 
 /**
@@ -170,8 +171,14 @@ public abstract class Writes implements FileReplication, AutoCloseable {
 
     @Override
     public CompletableFuture<TreeResult> registerTreeAsync(String prefix, Attributes attributes) {
+        return registerTreeAsync(prefix, name -> true, attributes);
+    }
+
+    /** Registers only those files with the prefix whose names {@code selects} accepts. */
+    public CompletableFuture<TreeResult> registerTreeAsync(
+            String prefix, Predicate<String> selects, Attributes attributes) {
         TreeRegistration tree = new TreeRegistration(
-                node.scheduler(), node.manifest(), (self, paths) -> registerPlaced(self, paths, attributes));
+                node.scheduler(), node.manifest(), selects, (self, paths) -> registerPlaced(self, paths, attributes));
         pending.track(tree.done(), tree::abort);
         execute(tree.done(), () -> {
             try {

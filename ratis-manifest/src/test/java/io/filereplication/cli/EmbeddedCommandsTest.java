@@ -170,6 +170,17 @@ class EmbeddedCommandsTest {
     }
 
     @Test
+    void getDoesNotWaitForAFileThatTheFilterLeavesOut() throws Exception {
+        RaftGroup group = RaftGroup.valueOf(id, n1.peer(), n2.peer());
+        cluster.start(n1.builder(group));
+        cluster.start(n2.builder(group).configureGroups(settings -> settings.withFilter((path, attributes) -> false)));
+        awaitHealthy(n1);
+        fr(n1, "put", cluster.source("a"), "a", "--copies", "1").succeeds();
+
+        assertThat(fr(n2, "get", "a", "-", "--wait", "1h").code()).isEqualTo(ExitCode.NOT_HERE.number());
+    }
+
+    @Test
     void aRecoveryThatCouldLoseSomethingIsRejected() throws Exception {
         RaftGroup group = RaftGroup.valueOf(id, n1.peer());
         n1.builder(group)

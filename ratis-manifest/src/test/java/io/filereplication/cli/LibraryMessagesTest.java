@@ -83,6 +83,22 @@ class LibraryMessagesTest {
         }
     }
 
+    /** A path with a space would become two arguments. */
+    @Test
+    void noAdvisedCommandHasAnUnquotedPath() throws IOException {
+        Pattern beforeValue = Pattern.compile("'(chmod|chown|openssl|fr secret) [^']*( \"$|\\{})");
+        try (Stream<Path> core = Files.walk(CORE);
+                Stream<Path> manifest = Files.walk(MANIFEST)) {
+            List<Path> sources = Stream.concat(core, manifest)
+                    .filter(file -> file.toString().endsWith(".java"))
+                    .toList();
+
+            assertThat(offendingStrings(sources, beforeValue))
+                    .as("Use Hints.command")
+                    .isEmpty();
+        }
+    }
+
     private static List<Path> sourcesOfLibrary() throws IOException {
         try (Stream<Path> core = Files.walk(CORE);
                 Stream<Path> manifest = Files.walk(MANIFEST)) {

@@ -282,7 +282,7 @@ class TreeCommandsTest {
         assertThat(paths("placed/")).containsExactlyInAnyOrderElementsOf(below("placed/"));
         assertThat(again.code()).isEqualTo(ExitCode.NOT_FOUND.number());
         assertThat(again.out()).contains("0 files are newly registered, 1 could not be registered");
-        assertThat(nothing.succeeds().out()).contains("there is no unregistered file whose path begins with 'placed/'");
+        assertThat(nothing.succeeds().out()).contains("there is no unregistered file in 'placed/'");
     }
 
     @Test

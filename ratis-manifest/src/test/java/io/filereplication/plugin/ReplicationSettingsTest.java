@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.InstanceOfAssertFactories.STRING;
 
 import io.filereplication.GroupId;
@@ -38,6 +39,22 @@ class ReplicationSettingsTest {
 
     private static ReplicationSettings read(RaftProperties properties) {
         return ReplicationSettings.read(SELF, properties, Long.MAX_VALUE, line -> {});
+    }
+
+    @ParameterizedTest
+    @CsvSource({"in, 100Mb", "out, 1 Gb", "in.per-peer, 800Kb", "out.per-peer, 100Mib"})
+    void aBandwidthThatCouldMeanBitsIsRejected(String name, String value) {
+        String key = FileReplicationConfigKeys.Bandwidth.PREFIX + "." + name;
+        RaftProperties properties = new RaftProperties();
+        properties.set(key, value);
+
+        assertThatThrownBy(() -> read(properties))
+                .isInstanceOf(IllegalArgumentException.class)
+                .hasMessageContainingAll(key, value, "bits");
+        for (String inBytes : List.of("100MB", "100mb", "100MiB")) {
+            properties.set(key, inBytes);
+            var unused = read(properties);
+        }
     }
 
     /** The simulation and the other tests of the core run with the core's own defaults. */

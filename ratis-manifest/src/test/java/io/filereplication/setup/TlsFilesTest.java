@@ -59,14 +59,14 @@ class TlsFilesTest {
     void aKeyInAnotherFormIsRejectedWithTheCommandThatConvertsIt(String kind, String header, String reason)
             throws Exception {
         Path key = Files.writeString(
-                directory.resolve("key.pem"),
+                directory.resolve("my key.pem"),
                 "-----BEGIN " + kind + "-----\n" + header + "\nMHcCAQEE\n-----END " + kind + "-----\n");
 
         assertThatIllegalArgumentException()
                 .isThrownBy(() -> check(key.toString(), CERTIFICATE, CERTIFICATE))
                 .withMessageContaining("node.tls.key")
                 .withMessageContaining(key + " " + reason)
-                .withMessageContaining("'openssl pkcs8 -topk8 -nocrypt -in " + key + " -out NEW_FILE'");
+                .withMessageContaining("\"openssl pkcs8 -topk8 -nocrypt -in '" + key + "' -out NEW_FILE\"");
     }
 
     /** Ratis reads the files of a program's own configuration. */

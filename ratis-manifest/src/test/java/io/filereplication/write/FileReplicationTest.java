@@ -670,7 +670,7 @@ final class FileReplicationTest {
 
     @Test
     void aTreeSkipsAFileThatAnotherNodesFileHasReplacedBeforeItsHash() {
-        TreeRegistration tree = new TreeRegistration(node.time, node.log.manifest, (self, paths) -> {
+        TreeRegistration tree = new TreeRegistration(node.time, node.log.manifest, name -> true, (self, paths) -> {
             registerElsewhere(A, "of another node");
             StorageException replaced = new StorageException(StorageException.Kind.CHANGED, "expected by the test");
             return List.of(CompletableFuture.failedFuture(replaced));
@@ -809,7 +809,7 @@ final class FileReplicationTest {
     @Test
     void registeringATreeContinuesAfterTheSchedulerWasFull() {
         List<CompletableFuture<FileEntry>> asked = new ArrayList<>();
-        TreeRegistration tree = new TreeRegistration(node.time, node.log.manifest, (self, paths) -> {
+        TreeRegistration tree = new TreeRegistration(node.time, node.log.manifest, name -> true, (self, paths) -> {
             List<CompletableFuture<FileEntry>> answers = paths.stream()
                     .map(path -> new CompletableFuture<FileEntry>())
                     .toList();
@@ -842,7 +842,7 @@ final class FileReplicationTest {
     void aTreeOfLargeFilesDoesNotOccupyAllWorkers() {
         CompletableFuture<FileEntry> hashed = new CompletableFuture<>();
         try (ThreadScheduler workers = new ThreadScheduler("client", LocalNode.WORKERS)) {
-            TreeRegistration tree = new TreeRegistration(workers, node.log.manifest, (self, paths) -> {
+            TreeRegistration tree = new TreeRegistration(workers, node.log.manifest, name -> true, (self, paths) -> {
                 FileEntry unused = hashed.join();
                 return List.of(hashed);
             });

@@ -23,10 +23,15 @@ public final class Hints {
 
     private Hints() {}
 
+    /** Returns a command for a sentence. It has double quotes around it, because its words may have single ones. */
+    public static String command(String... words) {
+        return '"' + forShell(words) + '"';
+    }
+
     /** Joins the words of a command, and quotes them if necessary, so that a user can paste them into a shell. */
     public static String forShell(String... words) {
         return Stream.of(words)
-                .map(word -> word.matches("[\\w./:-]+") ? word : "'" + word.replace("'", "'\\''") + "'")
+                .map(word -> word.matches("[\\w./:+-]+") ? word : "'" + word.replace("'", "'\\''") + "'")
                 .collect(Collectors.joining(" "));
     }
 }

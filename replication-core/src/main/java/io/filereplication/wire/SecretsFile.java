@@ -2,6 +2,7 @@ package io.filereplication.wire;
 
 import io.filereplication.NodeId;
 import io.filereplication.Utf8;
+import io.filereplication.log.Hints;
 import java.io.IOException;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
@@ -127,7 +128,8 @@ final class SecretsFile {
     private static List<ClusterSecret> read(Path path, Stat stat) throws IOException {
         if (!stat.permissions().endsWith("---")) {
             throw new IOException("Secrets file " + path + " has the permissions " + stat.permissions()
-                    + ": only its owner and group may have access, so run 'chmod o-rwx " + path + "'");
+                    + ": only its owner and group may have access, so run "
+                    + Hints.command("chmod", "o-rwx", path.toString()));
         }
         if (stat.sizeBytes() > MAX_BYTES) {
             throw new IOException(

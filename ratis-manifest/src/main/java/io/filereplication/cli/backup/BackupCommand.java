@@ -221,7 +221,7 @@ public final class BackupCommand extends ControlCommand {
                 .put("copied_bytes", copied)
                 .put("prefix", prefix());
         view.addTo(json).put("may_be_behind", local);
-        report(
+        reportChange(
                 json,
                 backups.resolve(name) + " has " + Amounts.files(files) + " of " + Amounts.size(bytes) + ", "
                         + Amounts.size(copied) + " of them copied" + view.text());

@@ -165,9 +165,9 @@ final class StoredBackups {
         if (Backups.named(directory, Backups.State.COMPLETE).isEmpty()) {
             throw none(directory);
         }
-        Consumer<Backup> report = backup -> command.report(
-                json(backup).put("pruned", !isDryRun),
-                backup.directory() + (isDryRun ? " would be pruned" : " is pruned"));
+        Consumer<Backup> report = isDryRun
+                ? backup -> command.report(json(backup).put("pruned", false), backup.directory() + " would be pruned")
+                : backup -> command.reportChange(json(backup).put("pruned", true), backup.directory() + " is pruned");
         try (Progress progress = command.output.progress(streams)) {
             hasFault = !new Pruning(directory, keep, prefix, checker(progress, 0), report, streams::notice)
                     .run(Instant.now(), written, isDryRun);

@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Option;
 
 /** The option for the attributes of new files. */
@@ -14,8 +15,17 @@ public final class AttributesOption {
     @Option(
             names = {"-a", "--attribute"},
             paramLabel = "KEY=VALUE",
+            converter = Verbatim.class,
             description = "Stores an attribute with the files, for applications to read; can be repeated.")
     private List<String> given = new ArrayList<>();
+
+    /** Other arguments lose the escapes of a listed path, but a value may be JSON that needs them. */
+    static final class Verbatim implements ITypeConverter<String> {
+        @Override
+        public String convert(String value) {
+            return value;
+        }
+    }
 
     /** Returns the attributes by name. Rejects a name with two values. */
     public Map<String, String> all() throws CommandFailure {

@@ -47,7 +47,7 @@ public abstract class CopyCommand extends ControlCommand {
     private final Map<FilePath, Name> sources = new LinkedHashMap<>();
 
     @Parameters(
-            arity = "2..*",
+            arity = "1..*",
             paramLabel = "SOURCE... TARGET",
             hideParamSyntax = true,
             description = "Paths in the cluster.")
@@ -114,6 +114,9 @@ public abstract class CopyCommand extends ControlCommand {
 
     @Override
     public Integer call() throws CommandFailure, IOException {
+        if (paths.size() < 2) {
+            throw ExitCode.USAGE.because("Give a SOURCE and a TARGET. See --help");
+        }
         for (String source : paths.subList(0, paths.size() - 1)) {
             addSource(source);
         }

@@ -3,6 +3,7 @@ package io.filereplication.cli.change;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.RegisteredFiles.Name;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
@@ -18,14 +19,14 @@ import picocli.CommandLine.Parameters;
         name = "register",
         description = {
             "Registers files that are already in the node's storage root, without copying them. Each file is a separate change.",
-            "Registered paths are skipped, so you can repeat an interrupted command. The files become read-only under all their hard links. The exit code is 3 if a file could not be registered.",
+            "Registered paths are skipped, so you can repeat an interrupted command. The files become read-only under all their hard links. The exit code is 3 if a file could not be registered, or if a PATH without a final '/' has no file.",
             "The node's user must be able to link, replace and delete the files."
         })
 public final class RegisterCommand extends ControlCommand {
     @Parameters(
-            paramLabel = "PREFIX",
+            paramLabel = "PATH",
             description =
-                    "Registers the files whose paths begin with PREFIX, such as 'sales/'; '' selects all files. Paths are relative to the storage root.")
+                    "A file, or a directory such as 'sales/'; '' selects all files. Paths are relative to the storage root.")
     private String prefix = "";
 
     @Mixin
@@ -41,7 +42,10 @@ public final class RegisterCommand extends ControlCommand {
             throw ExitCode.USAGE.because(
                     "No path begins with '/': give the part of " + prefix + " below the node's storage root");
         }
-        var register = RegisterProto.newBuilder().setPrefix(prefix).putAllAttributes(attributes.all());
+        // A directory travels as a plain prefix, which a node of 1.3.0 knows too.
+        boolean isName = !prefix.isEmpty() && !Name.of(prefix).isDirectory();
+        var register =
+                RegisterProto.newBuilder().setPrefix(prefix).setIsName(isName).putAllAttributes(attributes.all());
         int code = run(RequestProto.newBuilder().setRegister(register), this::print, this::sentence);
         streams.requireWritten();
         return code;
@@ -60,7 +64,7 @@ public final class RegisterCommand extends ControlCommand {
         return registered + (registered == 1 ? " file is" : " files are") + " newly registered"
                 + (failed > 0 ? ", " + failed + " could not be registered" : "")
                 + (registered + failed == 0
-                        ? ": there is no unregistered file whose path begins with '" + prefix
+                        ? ": there is no unregistered file in '" + prefix
                                 + "'. Paths are relative to the node's storage root"
                         : "");
     }

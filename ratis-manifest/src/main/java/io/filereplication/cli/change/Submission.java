@@ -1,9 +1,11 @@
 package io.filereplication.cli.change;
 
 import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
 import io.filereplication.StorageException;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.Spool;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.control.CommandFailure;
@@ -25,6 +27,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.com.google.protobuf.UnsafeByteOperations;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,6 +36,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class Submission implements AutoCloseable {
     private static final long SIGNAL_DELAY_MILLIS = 100;
+    private static final Path NULL_DEVICE = Path.of("/dev/null");
 
     private final ControlCommand command;
     private final ControlClient client;
@@ -87,7 +91,7 @@ final class Submission implements AutoCloseable {
             if (!client.awaitCopied(reply -> progress.show(reply, command.streams))) {
                 // The file may have been replaced since its offer.
                 OfferProto unused = offerOf(puts.get(sent));
-                upload(puts.get(sent).source(), progress);
+                upload(puts.get(sent), progress);
                 offered = sent + 1;
             }
         }
@@ -104,20 +108,21 @@ final class Submission implements AutoCloseable {
         return offer;
     }
 
-    private void upload(String source, Progress progress) throws CommandFailure, IOException {
+    private void upload(ChangeStep put, Progress progress) throws CommandFailure, IOException {
+        String source = put.source();
         if (source.equals(ChangeStep.STANDARD_INPUT)) {
-            upload(command.streams.in(), null, progress);
+            upload(command.streams.in(), null, put.path(), progress);
             return;
         }
         try (InputStream bytes = Files.newInputStream(Path.of(source))) {
-            upload(bytes, Path.of(source), progress);
+            upload(bytes, Path.of(source), put.path(), progress);
         } catch (NoSuchFileException e) {
             throw Commit.changed(source, "it is gone");
         }
     }
 
     /** @param source the file that {@code bytes} reads; null for the standard input */
-    private void upload(InputStream bytes, @Nullable Path source, Progress progress)
+    private void upload(InputStream bytes, @Nullable Path source, FilePath path, Progress progress)
             throws CommandFailure, IOException {
         SourceFile before = source == null ? null : SourceFile.stat(source);
         long sent = 0;
@@ -125,11 +130,14 @@ final class Submission implements AutoCloseable {
         for (int read = bytes.readNBytes(buffer, 0, buffer.length);
                 read > 0;
                 read = bytes.readNBytes(buffer, 0, buffer.length)) {
-            client.upload(ByteString.copyFrom(buffer, 0, read), false);
+            client.upload(UnsafeByteOperations.unsafeWrap(buffer, 0, read), false);
             sent += read;
             progress.show("putting", sent, before == null ? 0 : before.sizeBytes(), true);
         }
         if (before == null || before.identity().isEmpty()) {
+            if (sent == 0 && (source == null || !Files.isSameFile(source, NULL_DEVICE))) {
+                requireNoBytesAt(path);
+            }
             awaitSignal();
         } else {
             try {
@@ -140,6 +148,19 @@ final class Submission implements AutoCloseable {
             }
         }
         client.upload(ByteString.EMPTY, true);
+    }
+
+    /** A pipe is empty if its writer has failed at once, and the last good file must survive that. */
+    private void requireNoBytesAt(FilePath path) throws CommandFailure, IOException {
+        try (RegisteredFiles files = command.registeredFiles()) {
+            files.awaitCurrent();
+            FileEntry present = files.file(path);
+            if (present != null && present.sizeBytes() > 0) {
+                throw ExitCode.REFUSED.because("The input for " + path
+                        + " is empty, so its writer may have failed. Nothing was done: to empty the file, put "
+                        + NULL_DEVICE);
+            }
+        }
     }
 
     /**

@@ -8,13 +8,23 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
+import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.Instant;
-import java.time.OffsetDateTime;
-import java.time.format.DateTimeParseException;
+import java.time.LocalDateTime;
+import java.time.ZoneId;
+import java.time.ZoneOffset;
+import java.time.ZonedDateTime;
+import java.time.format.DateTimeFormatter;
+import java.time.format.DateTimeFormatterBuilder;
+import java.time.format.ResolverStyle;
+import java.time.temporal.ChronoField;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Locale;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.apache.ratis.util.TimeDuration;
 import picocli.CommandLine.TypeConversionException;
 
@@ -122,14 +132,57 @@ public final class ArgumentCheck {
         throw new TypeConversionException("'" + text + "' is not a duration: write 500ms, 30s, 5m, 2h or 1d");
     }
 
-    /** Parses a time of ISO 8601. The zone is required, because a guess could select other files. */
+    /** Parses a time as {@code date} prints it. The zone is required, because a guess could select other files. */
     public static Instant time(String text) {
-        try {
-            return OffsetDateTime.parse(text.strip().replace(' ', 'T')).toInstant();
-        } catch (DateTimeParseException e) {
-            throw new TypeConversionException("'" + text
-                    + "' is not a time with a zone: write 2026-03-01T14:05:09.120Z or 2026-03-01T15:05+01:00");
+        return time(text, ZoneId.systemDefault());
+    }
+
+    static Instant time(String text, ZoneId machineZone) {
+        String plain = text.strip()
+                .replaceAll("\\h+", " ")
+                .replaceFirst("(?<=\\d),(?=\\d)", ".")
+                .toUpperCase(Locale.ROOT);
+        if (plain.matches("@\\d{1,11}(\\.\\d{1,9})?")) {
+            return Instant.EPOCH.plus(Duration.parse("PT" + plain.substring(1) + "S"));
         }
+        // The zone follows the time of day, and only the year may follow the zone.
+        Matcher parts = Pattern.compile("(.*[\\dM]) ?(Z|(?<= )[A-Z]{3,5}|[+-][\\d:]+)( \\d{4}|)")
+                .matcher(plain);
+        try {
+            if (parts.matches()) {
+                LocalDateTime local = LocalDateTime.parse(parts.group(1) + parts.group(3), localTimes());
+                return local.toInstant(offset(parts.group(2), local, machineZone));
+            }
+        } catch (DateTimeException e) {
+            // The error below says what to write.
+        }
+        throw new TypeConversionException(
+                "'" + text
+                        + "' is not a time with a zone: write 2026-03-01T14:05:09.120Z or 2026-03-01T15:05+01:00, as 'date -Iseconds' does");
+    }
+
+    /** ISO 8601, and the English forms of {@code date} with 12 and 24 hours. */
+    private static DateTimeFormatter localTimes() {
+        return new DateTimeFormatterBuilder()
+                .parseCaseInsensitive()
+                .appendPattern("[uuuu-MM-dd][EEE[,] [MMM d][d MMM]][ uuuu][ ]['T'][hh:mm:ss a][HH[:mm[:ss")
+                .appendFraction(ChronoField.NANO_OF_SECOND, 0, 9, true)
+                .appendPattern("]]][ uuuu]")
+                .toFormatter(Locale.US)
+                .withResolverStyle(ResolverStyle.STRICT);
+    }
+
+    /** An abbreviation such as CST has several meanings, so only those of UTC and of the machine's zone are known. */
+    private static ZoneOffset offset(String zone, LocalDateTime local, ZoneId machineZone) {
+        DateTimeFormatter abbreviation = DateTimeFormatter.ofPattern("zzz", Locale.US);
+        for (ZoneOffset offset : machineZone.getRules().getValidOffsets(local)) {
+            if (abbreviation
+                    .format(ZonedDateTime.ofStrict(local, offset, machineZone))
+                    .equalsIgnoreCase(zone)) {
+                return offset;
+            }
+        }
+        return zone.equals("UTC") || zone.equals("GMT") ? ZoneOffset.UTC : ZoneOffset.of(zone);
     }
 
     /** Parses a size such as {@code 20MB} or {@code 1.5GiB}. */

@@ -1,6 +1,7 @@
 package io.filereplication.cli.read;
 
 import io.filereplication.FileEntry;
+import io.filereplication.Utf8;
 import io.filereplication.cli.cluster.StatusOutput;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
@@ -17,13 +18,14 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(
         name = "du",
         description = {
-            "Shows the size and number of the registered files in a directory and its subdirectories, according to this node's manifest. The total comes last.",
+            "Shows the size and number of the registered files in a directory and its subdirectories. The total comes last.",
             "Without PATH, also shows this node's trash and the unfinished S3 uploads on the standard error, or as part of the total with --json."
         })
 public final class DuCommand extends ControlCommand {
@@ -47,6 +49,9 @@ public final class DuCommand extends ControlCommand {
     private final Sum parts = new Sum(S3Files.PARTS);
     private long oldestPartAgeMillis;
 
+    @Mixin
+    private final LocalOption local = new LocalOption();
+
     public DuCommand(Streams streams) {
         super(streams);
     }
@@ -67,12 +72,12 @@ public final class DuCommand extends ControlCommand {
     }
 
     @Override
-    public Integer call() throws CommandFailure, IOException {
+    public Integer call() throws CommandFailure, IOException, InterruptedException {
         if (depth < 0) {
             throw ExitCode.USAGE.because("--depth is " + depth + ": give at least 0");
         }
         Name name = RegisteredFiles.isTop(path) ? null : Name.of(path);
-        try (RegisteredFiles files = registeredFiles()) {
+        try (RegisteredFiles files = local.connect(this)) {
             FileEntry file = name == null ? null : files.file(name);
             Sum total = new Sum(file != null ? path : name == null ? "" : name.prefix());
             open.push(total);
@@ -143,6 +148,6 @@ public final class DuCommand extends ControlCommand {
                         Amounts.size(sum.bytes),
                         sum.files,
                         sum.files == 1 ? "file" : "files",
-                        sum.path.isEmpty() ? "." : sum.path));
+                        sum.path.isEmpty() ? "." : Utf8.listed(sum.path)));
     }
 }

@@ -15,14 +15,19 @@ import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.ContentProto;
 import io.filereplication.node.control.proto.ControlProtocol.GetProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import io.filereplication.time.Deadline;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -32,13 +37,16 @@ import picocli.CommandLine.Spec;
         name = "get",
         description = {
             "Copies a registered file out of the cluster, from this node's verified copy.",
-            "The target appears only when it is complete and its SHA-256 is correct.",
+            "The target appears only when it is complete and its SHA-256 is correct, and a replaced file keeps its mode. A pipe or a device gets the bytes as they arrive.",
             "With -r, copies the files of a directory as they were at one log index, so a/x becomes TARGET/x. Files in TARGET that differ are replaced, and other files stay.",
-            "Without a quorum, -r warns after 10 s and copies this node's state. It follows no links in" + " TARGET."
+            "-r follows no links in TARGET, and writes into no pipe or device."
         })
 public final class GetCommand extends ControlCommand {
     private static final String STANDARD_OUTPUT = "-";
     private static final Duration TREE_WAIT = Duration.ofSeconds(60);
+    private static final Pattern DESCRIPTOR = Pattern.compile("(?:/proc/self/|/dev/)fd/(\\d+)");
+    private static final int TYPE_BITS = 0xf000;
+    private static final int BLOCK_DEVICE = 0x6000;
 
     @Spec
     private @Nullable CommandSpec spec;
@@ -63,13 +71,14 @@ public final class GetCommand extends ControlCommand {
             paramLabel = "DURATION",
             defaultValue = "0",
             description =
-                    "How long to wait for a file that is not registered or not here yet; default: not at all, or 60s for a directory.")
+                    "How long to wait for a file that is not registered or not here yet; above 30s, also for a quorum."
+                            + " Default: 30s for the bytes of a registered file, but not with --local, and 60s for a directory.")
     private Duration wait = Duration.ZERO;
 
     @Option(
             names = {"-f", "--force"},
             description =
-                    "Replaces an existing target. For a directory, also replaces links that are in the way of files.")
+                    "Replaces an existing file, or writes into a block device. For a directory, also replaces links that are in the way of files.")
     private boolean force;
 
     @Option(
@@ -77,26 +86,30 @@ public final class GetCommand extends ControlCommand {
             description = "Also accepts a directory, and copies all files below it.")
     private boolean recursive;
 
+    @Mixin
+    private final LocalOption local = new LocalOption();
+
     public GetCommand(Streams streams) {
         super(streams);
     }
 
     @Override
-    public Integer call() throws CommandFailure, IOException {
+    public Integer call() throws CommandFailure, IOException, InterruptedException {
         Name name = recursive && RegisteredFiles.isTop(path) ? null : Name.of(path);
         if (name != null && name.isDirectory() && !recursive) {
             throw ExitCode.USAGE.because(RegisteredFiles.needsRecursion(name, "get"));
         }
-        try (ControlClient client = node.connect();
+        Deadline deadline = new Deadline(System::nanoTime, wait);
+        try (RegisteredFiles files = local.connect(this, deadline);
                 Progress progress = output.progress(streams)) {
-            RegisteredFiles files = new RegisteredFiles(client, streams);
-            if (recursive && name != null && !name.isDirectory() && !files.has(name.path())) {
-                // Otherwise a directory that another node has just made would be taken for a missing file.
-                files.awaitCurrent();
-            }
+            ControlClient client = files.client();
             if (name == null || name.isDirectory() || files.hasFilesBelow(name.path())) {
+                wait = hasWait() ? deadline.left() : TREE_WAIT;
                 return copyTree(name, client, progress);
             }
+            // A current manifest is often ahead of the bytes.
+            boolean awaitsBytes = !hasWait() && !local.isGiven && files.file(name) != null;
+            wait = awaitsBytes ? LocalOption.TIMEOUT : deadline.left();
             if (isToStandardOutput()) {
                 receive(name.path(), streams.out(), client, progress);
                 return ExitCode.OK.number();
@@ -105,15 +118,35 @@ public final class GetCommand extends ControlCommand {
             if (Files.isDirectory(to)) {
                 to = to.resolve(name.lastSegment());
             }
-            ContentProto content = copy(name.path(), to, client, progress);
+            boolean isPipeOrDevice = Files.exists(to) && !Files.isRegularFile(to) && !Files.isDirectory(to);
+            ContentProto content =
+                    isPipeOrDevice ? write(name.path(), to, client, progress) : copy(name.path(), to, client, progress);
             progress.close();
             print(name.path(), to, content);
             return ExitCode.OK.number();
         }
     }
 
+    private boolean hasWait() {
+        return spec != null && spec.commandLine().getParseResult().hasMatchedOption("--wait");
+    }
+
+    /** A name such as /dev/stdout counts too, because the result line must not follow the bytes. */
     private boolean isToStandardOutput() {
-        return target != null && target.toString().equals(STANDARD_OUTPUT);
+        return target != null
+                && (target.toString().equals(STANDARD_OUTPUT)
+                        || descriptor(target).equals("1"));
+    }
+
+    /** Returns the descriptor of this process that a name such as /dev/stderr stands for, or else "". */
+    private static String descriptor(Path name) {
+        try {
+            Path meant = name.startsWith("/dev/fd") || name.startsWith("/proc") ? name : Files.readSymbolicLink(name);
+            Matcher descriptor = DESCRIPTOR.matcher(meant.toString());
+            return descriptor.matches() ? descriptor.group(1) : "";
+        } catch (IOException notALink) {
+            return "";
+        }
     }
 
     /** {@code name} is null for all files. */
@@ -130,9 +163,7 @@ public final class GetCommand extends ControlCommand {
         if (directory == null || directory.toString().isEmpty() || isToStandardOutput()) {
             throw ExitCode.USAGE.because("These files need a directory as their TARGET: name one");
         }
-        boolean hasWait = spec != null && spec.commandLine().getParseResult().hasMatchedOption("--wait");
-        return new TreeDownload(this, client, progress, name == null ? "" : name.prefix(), directory, force)
-                .run(hasWait ? wait : TREE_WAIT);
+        return new TreeDownload(this, client, progress, name == null ? "" : name.prefix(), directory, force).run(wait);
     }
 
     /** Writes the file to {@code out}, and fails unless its bytes were the registered ones. */
@@ -153,9 +184,7 @@ public final class GetCommand extends ControlCommand {
                 }
                 default -> progress.show(reply.getProgress());
             }
-            if (isToStandardOutput()) {
-                streams.requireWritten();
-            }
+            streams.requireWritten();
         });
         if (!reception.is(Sha256.of(content.getSha256().toByteArray()), content.getSizeBytes())) {
             throw ExitCode.FAILED.because("The bytes of " + wanted + " " + Reception.DAMAGED);
@@ -163,8 +192,24 @@ public final class GetCommand extends ControlCommand {
         return content.build();
     }
 
+    private ContentProto write(FilePath wanted, Path to, ControlClient client, Progress progress)
+            throws CommandFailure, IOException {
+        if (!force && ((int) Files.getAttribute(to, "unix:mode") & TYPE_BITS) == BLOCK_DEVICE) {
+            throw ExitCode.USAGE.because(
+                    to + " is a block device: choose another target, or overwrite it with --force");
+        }
+        try (OutputStream out = Files.newOutputStream(to, StandardOpenOption.WRITE)) {
+            return receive(wanted, out, client, progress);
+        }
+    }
+
     private ContentProto copy(FilePath wanted, Path to, ControlClient client, Progress progress)
             throws CommandFailure, IOException {
+        if (!descriptor(to).isEmpty()) {
+            // A rename would replace the link, and the file behind it may be one that Java itself has opened.
+            throw ExitCode.USAGE.because(
+                    to + " stands for an open file: give '-' as the target, and redirect the output");
+        }
         if (Files.exists(to) && !force) {
             throw ExitCode.USAGE.because(to + " exists: choose another target, or replace it with --force");
         }

@@ -14,13 +14,14 @@ import java.io.IOException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(
         name = "ls",
         description = {
-            "Lists the registered files in this node's manifest, sorted by path. Each line has the size, the time of registration and the path.",
+            "Lists the registered files, sorted by path. Each line has the size, the time of registration and the path.",
             "To list the files in pages, give --limit. For each further page, also give --after with the last path of the previous page."
         })
 public final class LsCommand extends ControlCommand {
@@ -41,19 +42,22 @@ public final class LsCommand extends ControlCommand {
             description = "The maximum number of files to list; default: all.")
     private @Nullable Long limit;
 
+    @Mixin
+    private final LocalOption local = new LocalOption();
+
     public LsCommand(Streams streams) {
         super(streams);
     }
 
     @Override
-    public Integer call() throws CommandFailure, IOException {
+    public Integer call() throws CommandFailure, IOException, InterruptedException {
         if (limit != null && limit < 1) {
             throw ExitCode.USAGE.because("--limit is " + limit + ": give at least 1, or leave it out for all");
         }
         if (prefix.startsWith("/")) {
             streams.notice("No path begins with '/': leave it out to list the files below " + prefix);
         }
-        try (RegisteredFiles files = registeredFiles()) {
+        try (RegisteredFiles files = local.connect(this)) {
             FilePath start = after == null ? null : Paths.file(after);
             files.list(prefix, start, limit == null ? Long.MAX_VALUE : limit, this::print);
         }

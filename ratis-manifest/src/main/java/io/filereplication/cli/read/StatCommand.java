@@ -20,6 +20,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -37,26 +38,28 @@ public final class StatCommand extends ControlCommand {
             description = "How long to wait for the other members; default: ${DEFAULT-VALUE}.")
     private Duration timeout = Duration.ofSeconds(2);
 
+    @Mixin
+    private final LocalOption local = new LocalOption();
+
     public StatCommand(Streams streams) {
         super(streams);
     }
 
     @Override
-    public Integer call() throws CommandFailure {
+    public Integer call() throws CommandFailure, InterruptedException {
         if (path.endsWith("/")) {
             throw ExitCode.USAGE.because(path + IS_DIRECTORY);
         }
         FilePath wanted = Paths.file(path);
         FileEntry entry;
         List<MemberProto> members = new ArrayList<>();
-        try (RegisteredFiles files = registeredFiles()) {
+        try (RegisteredFiles files = local.connect(this)) {
             entry = files.file(wanted);
             if (entry == null) {
                 throw ExitCode.NOT_FOUND.because(
                         files.hasFilesBelow(wanted)
                                 ? wanted + IS_DIRECTORY
-                                : "No file is registered as " + wanted
-                                        + " on this node: 'fr ls' lists the registered files");
+                                : "No file is registered as " + wanted + ": 'fr ls' lists the registered files");
             }
             var holders = MembersProto.newBuilder().setPath(Paths.bytes(path)).setWaitMillis(timeout.toMillis());
             files.client().run(RequestProto.newBuilder().setHolders(holders), reply -> members.add(reply.getMember()));

@@ -129,8 +129,11 @@ final class TargetTree {
         if (seen != null && seen.isDirectory()) {
             throw new ObstacleException(place + " is a directory: remove it");
         }
-        if (seen != null && !seen.isRegularFile() && !mayReplaceLinks) {
-            throw new ObstacleException(place + " is a link or a device: replace it with --force");
+        if (seen != null && seen.isOther()) {
+            throw new ObstacleException(place + " is a device or a pipe: remove it, or get this file without -r");
+        }
+        if (seen != null && seen.isSymbolicLink() && !mayReplaceLinks) {
+            throw new ObstacleException(place + " is a link: replace it with --force");
         }
         if (seen == null || !seen.isRegularFile() || seen.size() != entry.sizeBytes()) {
             return false;

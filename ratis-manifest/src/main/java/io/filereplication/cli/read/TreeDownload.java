@@ -34,7 +34,9 @@ import org.jspecify.annotations.Nullable;
 final class TreeDownload {
     /** Files are synced together, which saves journal commits, at the end of a page or after this many bytes. */
     private static final long BATCH_BYTES = 64L << 20;
-    /** The node hears from the command after this many compared bytes, so that it does not close the connection. */
+    /**
+     * The node hears from the command after this many compared bytes, because one of 1.3.0 closes a silent connection.
+     */
     private static final long SILENT_BYTES = 64L << 20;
 
     private final ControlCommand command;

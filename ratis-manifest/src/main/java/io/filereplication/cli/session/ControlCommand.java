@@ -44,6 +44,13 @@ public abstract class ControlCommand implements Callable<Integer> {
         streams.result(output.json ? json.toString() : sentence);
     }
 
+    /** Like {@link #report}, for a sentence that says what was changed, which {@code --quiet} hides. */
+    public final void reportChange(Json json, String sentence) {
+        if (output.json || !output.quiet) {
+            report(json, sentence);
+        }
+    }
+
     /** Marks the result of a change if the command cannot be undone completely. */
     public final Json result(Json json) {
         return json.putIf(!isUndoable, "undoable", false);

@@ -105,13 +105,12 @@ public record RegisteredFiles(ControlClient client, Streams streams) implements 
         return first(ListProto.newBuilder().setPath(ByteString.copyFrom(path.toUtf8())));
     }
 
-    /** Returns true if {@code path} is a file or a directory. */
-    public boolean has(FilePath path) throws CommandFailure {
-        return file(path) != null || hasFilesBelow(path);
+    public boolean hasFilesBelow(FilePath directory) throws CommandFailure {
+        return hasPrefix(directory.value() + "/");
     }
 
-    public boolean hasFilesBelow(FilePath directory) throws CommandFailure {
-        return first(ListProto.newBuilder().setPrefix(directory.value() + "/").setLimit(1)) != null;
+    public boolean hasPrefix(String prefix) throws CommandFailure {
+        return first(ListProto.newBuilder().setPrefix(prefix).setLimit(1)) != null;
     }
 
     private @Nullable FileEntry first(ListProto.Builder list) throws CommandFailure {

@@ -17,6 +17,9 @@ import java.util.function.IntPredicate;
  *   logs/*.gz  the end of a path                           [a-z]  one of these; [!a-z] any other
  * </pre>
  *
+ * <p>A pattern that would mean something else to rsync is rejected, because it might protect too few files from a
+ * delete.
+ *
  * <p>Matching does not backtrack, so no pattern takes longer than its length times the length of the name.
  */
 public final class Excludes {
@@ -97,14 +100,16 @@ public final class Excludes {
     }
 
     private static final class Parser {
+        private static final String DIRECTORY_END = "(/\\*\\*\\*)?/$";
+
         private final String text;
         private final int[] characters;
         private int at;
 
         Parser(String text) {
             this.text = text;
-            this.characters = text.replaceFirst("^\\.?/", "")
-                    .replaceFirst("/$", "")
+            this.characters = text.replaceFirst("^/", "")
+                    .replaceFirst(DIRECTORY_END, "")
                     .codePoints()
                     .toArray();
         }
@@ -113,9 +118,22 @@ public final class Excludes {
             if (characters.length == 0 || characters.length > MAX_PATTERN_CHARS) {
                 throw invalid("give a name or a pattern of 1 to " + MAX_PATTERN_CHARS + " characters, such as '*.tmp'");
             }
+            if (text.startsWith("./")) {
+                throw invalid("leave out the '.', because '/' anchors a pattern at the top");
+            }
+            if (text.matches("[-+] .*|!")) {
+                throw invalid(
+                        "rsync's rules are not supported, so give only a pattern, with a first '-', '+' or '!' as '[-]', '[+]' or '[\\!]'");
+            }
+            if (text.contains("\\") && !text.matches(".*[*?\\[].*")) {
+                throw invalid(
+                        "a backslash escapes only in a pattern with wildcards, so leave it out, or write '[\\\\]'");
+            }
             List<Token> tokens = new ArrayList<>();
-            if (!text.startsWith("/") && !text.startsWith("./")) {
+            if (!text.startsWith("/")) {
                 tokens.add(Token.directories());
+                // A leading "**/" means the same, so it also matches at the top.
+                at = text.matches("\\*{2,}/[^/].*") ? text.indexOf('/') + 1 : 0;
             }
             while (at < characters.length) {
                 tokens.add(token());
@@ -124,12 +142,8 @@ public final class Excludes {
         }
 
         private Token token() throws CommandFailure {
-            boolean beginsSegment = at == 0 || characters[at - 1] == '/';
             if (skip('*')) {
-                if (!skip('*')) {
-                    return Token.many(c -> c != '/');
-                }
-                return beginsSegment && skip('/') ? Token.directories() : Token.many(c -> true);
+                return Token.many(skip('*') ? c -> true : c -> c != '/');
             }
             if (skip('?')) {
                 return Token.one(c -> c != '/');
@@ -146,8 +160,11 @@ public final class Excludes {
             List<int[]> ranges = new ArrayList<>();
             do {
                 int first = literal();
+                if (first == '[' && skip(':')) {
+                    throw invalid("write a range such as [0-9] in place of a class such as [[:digit:]]");
+                }
                 boolean isRange = at + 1 < characters.length && characters[at + 1] != ']' && skip('-');
-                ranges.add(new int[] {first, isRange ? literal() : first});
+                ranges.add(new int[] {first, isRange ? Math.max(first, literal()) : first});
             } while (!skip(']'));
             return Token.one(c ->
                     c != '/' && isNegated != ranges.stream().anyMatch(range -> range[0] <= c && c <= range[1]));

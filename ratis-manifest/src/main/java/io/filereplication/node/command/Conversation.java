@@ -37,13 +37,15 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The node's end of one control connection. Closes the connection if the command stalls. Not thread-safe. */
+/**
+ * The node's end of one control connection. Closes the connection if the greeting or an upload stalls. Nothing else has
+ * a timeout, because a command waits as long as the reader of its output does. Not thread-safe.
+ */
 final class Conversation {
     private static final Logger LOG = LoggerFactory.getLogger(Conversation.class);
-    /** Idle timeout before the greeting and between two requests. */
-    private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(30);
-    /** Idle timeout during a request. Uploads may wait for a slow source, and downloads for a slow disk. */
-    private static final Duration STALL_TIMEOUT = Duration.ofMinutes(5);
+    private static final Duration GREETING_TIMEOUT = Duration.ofSeconds(30);
+    /** An upload may wait for a slow source, but its change occupies the node's disk meanwhile. */
+    private static final Duration UPLOAD_TIMEOUT = Duration.ofMinutes(5);
 
     /** A request that waits or works reports its progress this often, and so notices a command that has gone. */
     static final Duration PROGRESS_INTERVAL = Duration.ofMillis(100);
@@ -60,8 +62,8 @@ final class Conversation {
     private final Scheduler scheduler;
     private long nextProgressNanos;
     /**
-     * The timeout of the read or write that is under way. Only {@link #watch} reads it, because a timer for each
-     * message would slow a tree.
+     * The timeout of the read that is under way. Only {@link #watch} reads it, because a timer for each message would
+     * slow a tree.
      */
     private volatile long deadlineNanos = NEVER;
 
@@ -89,10 +91,11 @@ final class Conversation {
      * begins log lines.
      */
     void serve(String node, Handler handler) throws IOException {
-        deadlineNanos = scheduler.nanoTime() + IDLE_TIMEOUT.toNanos();
+        deadlineNanos = scheduler.nanoTime() + GREETING_TIMEOUT.toNanos();
         watch();
         try {
             channel.greet();
+            deadlineNanos = NEVER;
             handleRequests(node, handler);
         } finally {
             timer.cancel();
@@ -101,7 +104,7 @@ final class Conversation {
 
     private void handleRequests(String node, Handler handler) throws IOException {
         while (true) {
-            ByteString message = receive(IDLE_TIMEOUT);
+            ByteString message = channel.receive();
             if (message == null) {
                 return;
             }
@@ -129,11 +132,25 @@ final class Conversation {
 
     /** Returns the command's next upload. The command must not close the connection before the last one. */
     UploadProto nextUpload() throws IOException {
-        ByteString message = receive(STALL_TIMEOUT);
+        deadlineNanos = scheduler.nanoTime() + UPLOAD_TIMEOUT.toNanos();
+        try {
+            return receiveUpload();
+        } finally {
+            deadlineNanos = NEVER;
+        }
+    }
+
+    /** Returns the command's reply to a page of {@code get_tree}. */
+    ByteString nextSelection() throws IOException {
+        return receiveUpload().getData();
+    }
+
+    private UploadProto receiveUpload() throws IOException {
+        ByteString message = channel.receive();
         if (message == null) {
             throw new EOFException("The command closed the connection before it had sent the whole file");
         }
-        return UploadProto.parseFrom(message);
+        return MessageChannel.parse(UploadProto.parser(), message);
     }
 
     void reply(ReplyProto reply) throws IOException {
@@ -237,26 +254,10 @@ final class Conversation {
                 .build();
     }
 
-    /** Sends {@code reply}. Closes the connection if the command does not read. */
     private void send(ReplyProto reply, boolean mayWait) throws IOException {
-        deadlineNanos = scheduler.nanoTime() + STALL_TIMEOUT.toNanos();
-        try {
-            channel.queue(reply);
-            if (!mayWait) {
-                channel.flush();
-            }
-        } finally {
-            deadlineNanos = NEVER;
-        }
-    }
-
-    /** Receives a message. Closes the connection after {@code limit} without one. */
-    private @Nullable ByteString receive(Duration limit) throws IOException {
-        deadlineNanos = scheduler.nanoTime() + limit.toNanos();
-        try {
-            return channel.receive();
-        } finally {
-            deadlineNanos = NEVER;
+        channel.queue(reply);
+        if (!mayWait) {
+            channel.flush();
         }
     }
 
@@ -267,7 +268,7 @@ final class Conversation {
         if (left <= 0) {
             Closer.closeQuietly(connection);
         } else if (connection.isOpen()) {
-            timer = scheduler.schedule(Duration.ofNanos(Math.min(left, IDLE_TIMEOUT.toNanos())), this::watch);
+            timer = scheduler.schedule(Duration.ofNanos(Math.min(left, GREETING_TIMEOUT.toNanos())), this::watch);
         }
     }
 }

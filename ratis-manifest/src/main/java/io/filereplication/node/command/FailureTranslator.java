@@ -36,7 +36,8 @@ final class FailureTranslator {
         }
         if (cause instanceof FileNotLocalException) {
             return ExitCode.NOT_HERE.because(
-                    message + ": wait with --wait, or ask a node that has the file ('fr stat' shows which)", cause);
+                    message + ": wait with --wait, or ask a node that has the file ('fr stat --local' shows which)",
+                    cause);
         }
         if (cause instanceof ChangeRefusedException refused) {
             return switch (refused.reason()) {

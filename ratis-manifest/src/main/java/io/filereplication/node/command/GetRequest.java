@@ -30,6 +30,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.com.google.protobuf.UnsafeByteOperations;
 
 /** Sends the verified bytes of a file, or of a directory. Waits if this node must fetch them first. */
 record GetRequest(ReplicatedGroup group, Conversation conversation) {
@@ -67,8 +68,8 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
     }
 
     /**
-     * A copy includes the changes that other nodes have just acknowledged. Without a quorum, it rescues what this node
-     * has.
+     * A copy includes the changes that other nodes have just acknowledged. Without a quorum, which the command allows
+     * only with --local, it rescues what this node has.
      */
     private void awaitCurrent() throws IOException, InterruptedException {
         try {
@@ -84,7 +85,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
         conversation.entries(page);
         ByteString wanted = ByteString.EMPTY;
         while (wanted.isEmpty()) {
-            wanted = conversation.nextUpload().getData();
+            wanted = conversation.nextSelection();
         }
         if (wanted.size() != page.size()) {
             throw new IllegalArgumentException(
@@ -129,7 +130,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
             try {
                 return attempt.open();
             } catch (FileNotLocalException | FileNotRegisteredException e) {
-                if (deadline.isOver()) {
+                if (deadline.isOver() || group.localFiles().excludes(path)) {
                     throw e;
                 }
             }
@@ -153,7 +154,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
                 throw new EOFException(
                         file.path() + " is truncated on this node's disk: run 'fr verify' to pull it again");
             }
-            ByteString data = ByteString.copyFrom(buffer.flip());
+            ByteString data = UnsafeByteOperations.unsafeWrap(buffer.flip()); // the reply copies it at once
             conversation.reply(ReplyProto.newBuilder().setData(data).build());
             position += read;
         }

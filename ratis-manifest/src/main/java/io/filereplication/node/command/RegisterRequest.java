@@ -17,6 +17,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ExecutionException;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
@@ -30,8 +31,10 @@ record RegisterRequest(ReplicatedGroup group, Conversation conversation) {
         Attributes attributes = Attributes.of(request.getAttributesMap());
         ClusterWait waiting = new ClusterWait(group, conversation);
         waiting.awaitCurrent();
+        String prefix = request.getPrefix();
+        Predicate<String> selects = name -> !request.getIsName() || !isNeighbour(name, prefix);
         long before = group.manifest().count();
-        TreeResult result = waiting.await(group.files().registerTreeAsync(request.getPrefix(), attributes), () -> {
+        TreeResult result = waiting.await(group.localFiles().registerTreeAsync(prefix, selects, attributes), () -> {
             long registered = Math.max(0, group.manifest().count() - before);
             conversation.progress("registering", registered, 0, false);
             return registered;
@@ -39,8 +42,8 @@ record RegisterRequest(ReplicatedGroup group, Conversation conversation) {
         List<Unregistrable> others = new ArrayList<>();
         Set<String> named =
                 result.failures().keySet().stream().map(FilePath::value).collect(Collectors.toSet());
-        group.unregistrable(request.getPrefix(), object -> {
-            if (others.size() < MAX_NAMED && !named.contains(object.name())) {
+        group.unregistrable(prefix, object -> {
+            if (others.size() < MAX_NAMED && selects.test(object.name()) && !named.contains(object.name())) {
                 others.add(object);
             }
         });
@@ -57,8 +60,22 @@ record RegisterRequest(ReplicatedGroup group, Conversation conversation) {
             }
         }
         long failed = result.failed();
+        if (request.getIsName() && failed == 0 && !isRegistered(prefix)) {
+            throw ExitCode.NOT_FOUND.because("There is no file or directory " + prefix
+                    + " to register: give its whole path, relative to the node's storage root");
+        }
         return Conversation.done(
                 failed == 0 ? ExitCode.OK : ExitCode.NOT_FOUND,
                 Map.of("registered", result.registered(), "skipped", result.skipped(), "failed", failed));
+    }
+
+    /** For example, {@code part-10} is a neighbour of {@code part-1}. */
+    private static boolean isNeighbour(String found, String name) {
+        return found.startsWith(name) && !(found + "/").startsWith(name + "/");
+    }
+
+    private boolean isRegistered(String name) {
+        return group.manifest().get(FilePath.of(name)) != null
+                || !group.manifest().page(name + "/", null, 1).isEmpty();
     }
 }

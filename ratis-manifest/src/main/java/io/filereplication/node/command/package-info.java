@@ -6,7 +6,7 @@
  * {@code fr put}.
  *
  * <p><b>Invariant:</b> commands use a limited number of threads, connections and bytes of the node, however many there
- * are. Stalled connections are closed.
+ * are. Stalled uploads are closed.
  */
 @org.jspecify.annotations.NullMarked
 package io.filereplication.node.command;

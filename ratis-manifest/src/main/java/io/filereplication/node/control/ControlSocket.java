@@ -4,6 +4,7 @@ import static java.nio.file.attribute.PosixFilePermission.GROUP_WRITE;
 
 import io.filereplication.config.NodeKeys;
 import io.filereplication.log.Closer;
+import io.filereplication.log.Hints;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.control.proto.ControlProtocol.FailureProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
@@ -82,9 +83,9 @@ public final class ControlSocket {
 
     private static void requireUsable(Path directory) throws IOException, CommandFailure {
         if (Files.getPosixFilePermissions(directory).contains(PosixFilePermission.OTHERS_WRITE)) {
-            throw ExitCode.USAGE.because(
-                    "All users can write to " + directory + ", so they could replace the control socket: run "
-                            + "'chmod o-w " + directory + "', or choose another place with --socket");
+            throw ExitCode.USAGE.because("All users can write to " + directory
+                    + ", so they could replace the control socket: run "
+                    + Hints.command("chmod", "o-w", directory.toString()) + ", or choose another place with --socket");
         }
         if (!Files.isWritable(directory)) {
             throw ExitCode.USAGE.because("This user may not write to " + directory

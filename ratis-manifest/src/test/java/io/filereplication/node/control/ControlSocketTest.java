@@ -47,11 +47,11 @@ class ControlSocketTest {
 
     @Test
     void aDirectoryThatAllMayWriteToIsRejectedWithTheWayOut() throws Exception {
-        Path open = directory("open", "rwxrwxrwx");
+        Path open = directory("an open one", "rwxrwxrwx");
 
         assertThatThrownBy(() -> ControlSocket.listen(open.resolve("s")))
                 .isInstanceOf(CommandFailure.class)
-                .hasMessageContaining("chmod o-w " + open);
+                .hasMessageContaining("\"chmod o-w '" + open + "'\"");
         assertThat(open).isEmptyDirectory();
     }
 
