@@ -6,16 +6,21 @@ import io.filereplication.Attributes;
 import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.log.Closer;
+import io.filereplication.status.NodeStatus;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.LongStream;
+import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.TimeDuration;
+import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -67,6 +72,49 @@ class SlowSnapshotIT {
 
             assertThat(behind.replicated.files().get(FilePath.of("batch-3/99"))).isNotNull();
             assertThat(leader.division(files).getInfo().getCurrentTerm()).isEqualTo(term);
+        }
+    }
+
+    @Test
+    void anAdditionContinuesWhileItsSnapshotArrivesForMoreThanAMinute() throws Exception {
+        try (Closer closer = new Closer("test")) {
+            RaftProperties properties = TestCluster.propertiesWithSnapshots(10);
+            // The pieces in flight delay the leader's test of the connection by 4 s.
+            RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(7, TimeUnit.SECONDS));
+            RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(8, TimeUnit.SECONDS));
+            TestCluster cluster = closer.add(new TestCluster(directory, 1, properties, BuilderMember::new))
+                    .start();
+            BuilderMember leader = (BuilderMember) cluster.member(1);
+            RaftGroupId files = leader.replicated.id();
+            cluster.await("n1 is ready", leader.replicated::fullyCaughtUp);
+            for (int batch = 0; batch < 4; batch++) {
+                addToManifest(leader, "batch-" + batch, 600);
+            }
+            long missed = leader.logEnd(files);
+            cluster.await("n1 purges its log", () -> {
+                addToManifest(leader, "filler", 1);
+                return leader.logStart(files) > missed;
+            });
+            BuilderMember added = cluster.add(BuilderMember::new);
+            FaultyProxy link = closer.add(new FaultyProxy(added.peer().getAddress(), false));
+            added.start(RaftGroup.valueOf(cluster.id()));
+
+            // The snapshot takes 80 s.
+            link.limitRequests(32_000);
+            try (RaftClient client = cluster.client()) {
+                RaftPeer distant = RaftPeer.newBuilder(added.peer())
+                        .setAddress(link.address())
+                        .build();
+                var reply = client.admin().setConfiguration(List.of(leader.peer(), distant));
+                assertThat(reply.isSuccess()).isTrue();
+            }
+
+            cluster.await(Awaitility.await("n2 has the snapshot").atMost(TestCluster.LONG_TIMEOUT), () -> {
+                NodeStatus status = leader.replicated.members().here();
+                assertThat(status.problems()).noneMatch(problem -> problem.startsWith("n2 was not added"));
+                return LongStream.of(leader.division(files).getInfo().getFollowerMatchIndices())
+                        .anyMatch(written -> written > missed);
+            });
         }
     }
 

@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 import org.apache.ratis.grpc.GrpcConfigKeys;
@@ -47,6 +48,11 @@ public final class SlowSnapshotFix {
         }
     }
 
+    /** The replies to the pieces that the appender is sending, or 0 if it sends none. Never blocks. */
+    static long repliesToPieces(LogAppender appender) {
+        return appender instanceof FileGroupLogAppender own ? own.replies.get() : 0;
+    }
+
     private record Factory(ServerFactory ratis, Predicate<RaftServer.Division> selection) implements ServerFactory {
         @Override
         public LogAppender newLogAppender(RaftServer.Division division, LeaderState leader, FollowerInfo follower) {
@@ -67,6 +73,8 @@ public final class SlowSnapshotFix {
     }
 
     private static final class FileGroupLogAppender extends GrpcLogAppender {
+        final AtomicLong replies = new AtomicLong();
+
         FileGroupLogAppender(RaftServer.Division division, LeaderState leader, FollowerInfo follower) {
             super(division, leader, follower);
         }
@@ -81,15 +89,21 @@ public final class SlowSnapshotFix {
                 if (channel == null) {
                     return chunks;
                 }
-                var pieces = new SnapshotPieces(
-                        chunks.iterator(), getFollower()::updateLastRpcResponseTime, System::nanoTime);
+                var pieces = new SnapshotPieces(chunks.iterator(), this::onReply, System::nanoTime);
                 return List.of(pieces.sendAllButLast(channel, timeout()));
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 throw new TransferException("The appender has stopped");
             } catch (IOException e) {
                 throw new TransferException(String.valueOf(e.getMessage()));
+            } finally {
+                replies.set(0);
             }
+        }
+
+        private void onReply() {
+            getFollower().updateLastRpcResponseTime();
+            replies.incrementAndGet();
         }
 
         /**

@@ -26,8 +26,9 @@ import org.apache.ratis.server.leader.LogAppender;
  * <ul>
  *   <li>If the node rejects the leader for its own higher term, the leader steps down into that term, as it would for a
  *       member. The next leader can add the node.
- *   <li>If the node's log does not advance, the change fails as after Ratis's own timeout. A leader cannot see how a
- *       snapshot arrives, so each further attempt gets twice the time, and a slow transfer still completes.
+ *   <li>If the node takes neither entries nor pieces of a snapshot, the change fails as after Ratis's own timeout. A
+ *       leader cannot see a download from the data stream, because Ratis lets the node reply to no query yet. Such a
+ *       download continues, and each further attempt gets twice the time.
  * </ul>
  *
  * <p>One thread at a time calls {@link #apply}. Any thread may call {@link #problems}.
@@ -41,22 +42,29 @@ public final class StalledAdditionFix {
     private final Map<RaftPeerId, Addition> additions = new ConcurrentHashMap<>();
 
     /** The attempts to add one node. Time is counted in the polls, so a pause of this process ends nothing. */
-    private static final class Addition {
-        long written = Long.MIN_VALUE;
-        long stalledSeconds;
-        long timeoutSeconds = FIRST_TIMEOUT_SECONDS;
-        int unseenSeconds;
-        volatile boolean hasFailed;
+    static final class Addition {
+        private long written = Long.MIN_VALUE;
+        /** Only a new maximum is progress, because a transfer that keeps failing starts again and again. */
+        private long maxOfSnapshot;
 
-        boolean isOverdue(long nowWritten, long committed) {
-            boolean isWaiting = nowWritten == written && nowWritten < committed;
+        private long stalledSeconds;
+        private long timeoutSeconds = FIRST_TIMEOUT_SECONDS;
+        private int unseenSeconds;
+        private volatile boolean hasFailed;
+
+        /** {@code ofSnapshot} grows while the leader sends a snapshot. */
+        boolean isOverdue(long nowWritten, long committed, long ofSnapshot) {
+            boolean isWaiting = nowWritten == written && nowWritten < committed && ofSnapshot <= maxOfSnapshot;
             stalledSeconds = isWaiting ? stalledSeconds + 1 : 0;
+            // The node needs another snapshot if the leader has purged its log meanwhile.
+            maxOfSnapshot = nowWritten == written ? Math.max(maxOfSnapshot, ofSnapshot) : 0;
             written = nowWritten;
             unseenSeconds = 0;
             if (stalledSeconds < timeoutSeconds) {
                 return false;
             }
             stalledSeconds = 0;
+            maxOfSnapshot = 0;
             timeoutSeconds *= 2;
             hasFailed = true;
             return true;
@@ -87,16 +95,18 @@ public final class StalledAdditionFix {
                 if (leader.equals(appender.getLeaderState())) {
                     ratis.set(appender, "leaderState", heedingTerms(division, appender.getLeaderState()));
                 }
-                long written = appender.getFollower().getMatchIndex();
-                long committed = division.getRaftLog().getLastCommittedIndex();
-                if (hasTimeout
-                        && additions
-                                .computeIfAbsent(node, first -> new Addition())
-                                .isOverdue(written, committed)) {
+                if (hasTimeout && isOverdue(appender, division.getRaftLog().getLastCommittedIndex())) {
                     worker.execute(() -> fail(division, node));
                 }
             }
         });
+    }
+
+    private boolean isOverdue(LogAppender appender, long committed) {
+        return additions
+                .computeIfAbsent(appender.getFollowerId(), first -> new Addition())
+                .isOverdue(
+                        appender.getFollower().getMatchIndex(), committed, SlowSnapshotFix.repliesToPieces(appender));
     }
 
     private static boolean isMember(RaftServer.Division division, RaftPeerId node) {
@@ -149,8 +159,9 @@ public final class StalledAdditionFix {
 
     private static Problem problem(RaftPeerId node) {
         return Code.MEMBER_BEHIND
-                .problem(node + " was not added to the group, because its log does not advance. Check its disk and its"
-                        + " network, or stop it, because each attempt delays other changes of members")
+                .problem(node + " was not added to the group, because its log does not advance. If it still downloads a"
+                        + " snapshot, wait. Otherwise check its disk and its network, or stop it, because each attempt"
+                        + " delays other changes of members")
                 .with("node", RaftIds.nodeId(node));
     }
 }
