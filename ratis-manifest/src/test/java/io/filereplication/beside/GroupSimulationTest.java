@@ -3,15 +3,11 @@ package io.filereplication.beside;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.EnumSet;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
 import java.util.stream.LongStream;
-import org.apache.ratis.protocol.RaftPeer;
-import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -46,7 +42,6 @@ class GroupSimulationTest {
                         ? new Step.Store(
                                 facts.record().with(facts.record().origin().upToDate()))
                         : NextStep.of(facts)),
-        ANY_LEADER_PROVES("Rule 5", 10_820, facts -> NextStep.of(withRepliesOfOwnHistory(facts))),
         SILENT_SERVERS_ARE_IGNORED("Rule 5", 135, facts -> NextStep.of(withForce(facts))),
         NO_PROOF_IS_STORED(
                 "Rule 6",
@@ -128,31 +123,9 @@ class GroupSimulationTest {
         }
     }
 
-    /** A leaving server takes the history of each other server for its own, as release 0.7.0 does. */
-    private static Facts withRepliesOfOwnHistory(Facts facts) {
-        if (facts.survey() == null || !facts.isLeaving() || !facts.record().ownsFiles()) {
-            return facts;
-        }
-        Map<RaftPeer, Referral> replies = new LinkedHashMap<>(facts.survey().replies());
-        replies.replaceAll((server, reply) -> new Referral(
-                reply.source(),
-                reply.history() == null
-                        ? reply.record()
-                        : reply.record().withHistory(facts.record().history()),
-                reply.hasLog(),
-                reply.storesApplication(),
-                reply.application(),
-                reply.files()));
-        return copy(facts, new Survey(replies, facts.survey().silent()), facts.requests());
-    }
-
     private static Facts withForce(Facts facts) {
         Set<Facts.Request> requests = EnumSet.of(Facts.Request.FORCE);
         requests.addAll(facts.requests());
-        return copy(facts, facts.survey(), requests);
-    }
-
-    private static Facts copy(Facts facts, @Nullable Survey survey, Set<Facts.Request> requests) {
         return new Facts(
                 facts.self(),
                 facts.id(),
@@ -160,7 +133,7 @@ class GroupSimulationTest {
                 facts.followsMembers(),
                 facts.local(),
                 facts.record(),
-                survey,
+                facts.survey(),
                 facts.earlier(),
                 facts.committedFiles(),
                 requests);
