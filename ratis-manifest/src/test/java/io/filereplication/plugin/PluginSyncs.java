@@ -134,6 +134,7 @@ public final class PluginSyncs {
         trace.write("files/.filereplication/lock", "");
         trace.of(() -> GroupHomes.deleteRoot(trace.directory().resolve("files")))
                 .is("""
+                create files/.filereplication/lock
                 delete files/a
                 fsync files
                 delete files/.filereplication/lock

@@ -63,8 +63,8 @@ public final class VerifiedFile implements OpenFile {
 
     @Override
     public int read(ByteBuffer target, long position) throws StorageException {
-        if (position < 0 || !target.hasRemaining()) {
-            return file.read(target, position); // rejects the position, or returns no byte
+        if (position < 0 || target.isReadOnly() || !target.hasRemaining()) {
+            return file.read(target, position); // rejects the arguments, or returns no byte
         }
         int wanted = (int) Math.min(target.remaining(), Math.max(0, sizeBytes() - position));
         int count = 0;
