@@ -127,7 +127,8 @@ public interface FileChange extends AutoCloseable {
     /**
      * Registers the file that already exists at {@code path} below the storage root. The file is hashed and fsynced,
      * and rejected if its size, inode or modification time changes meanwhile. Never change its bytes in place, either
-     * during this call or afterwards.
+     * during this call or afterwards. If the change is refused or dropped, the file stays in the storage root, and your
+     * program must delete it or register it again.
      *
      * <p>If you rename a new version over a registered file, a repair waits ten seconds for this call. With several
      * large files, rename each one just before its call.
@@ -223,10 +224,13 @@ public interface FileChange extends AutoCloseable {
     FileChange delete(FilePath path);
 
     /**
-     * Makes the change conflict unless {@code path} still has the given entry. The change must also put or delete
-     * {@code path}. Without this call, a put replaces any version, so that simple callers need no retry loop.
+     * Makes the change conflict unless {@code path} still has the given entry. Without this call, a put replaces any
+     * version, so that simple callers need no retry loop.
      *
-     * @param present the expected entry; null if the path must be unregistered
+     * <p>The change need not put or delete {@code path}. The file is then a <i>fence</i>: the log checks it, and leaves
+     * it as it is. A fence counts as one of the change's puts and deletes, but {@link #commit} returns no entry for it.
+     *
+     * @param present the expected entry, as this group has returned it; null if the path must be unregistered
      */
     FileChange expect(FilePath path, @Nullable FileEntry present);
 

@@ -2,6 +2,7 @@ package io.filereplication;
 
 import java.io.InputStream;
 import java.nio.ByteBuffer;
+import java.nio.channels.SeekableByteChannel;
 
 /**
  * A complete file opened for reading. It shows the same content while it is open, even if its path is replaced or
@@ -59,6 +60,15 @@ public interface OpenFile extends AutoCloseable {
      */
     default InputStream newInputStream(long position, long length) {
         return new OpenFileStream(this, position, length);
+    }
+
+    /**
+     * Returns an unbuffered, read-only channel at position 0, for one thread at a time. It fails as
+     * {@link #newInputStream(long, long)} does, and <b>closing the channel closes this file.</b> Unlike with a
+     * {@link java.nio.channels.FileChannel}, an interrupt closes nothing.
+     */
+    default SeekableByteChannel newChannel() {
+        return new OpenFileChannel(this);
     }
 
     /** Closes the file. Idempotent. */

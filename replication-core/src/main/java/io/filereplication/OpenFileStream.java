@@ -1,9 +1,7 @@
 package io.filereplication;
 
-import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
-import java.io.InterruptedIOException;
 import java.nio.ByteBuffer;
 import java.util.Objects;
 
@@ -38,25 +36,10 @@ final class OpenFileStream extends InputStream {
         if (position == end) {
             return -1;
         }
-        int count = readAtPosition(ByteBuffer.wrap(bytes, offset, Math.min(length, available())));
-        if (count < 0) {
-            throw new EOFException(file.path() + " has no byte at position " + position + " of " + file.sizeBytes()
-                    + ", because another program has truncated it: verify the file, or read it on another member");
-        }
+        ByteBuffer target = ByteBuffer.wrap(bytes, offset, Math.min(length, available()));
+        int count = OpenFileChannel.read(file, target, position);
         position += count;
         return count;
-    }
-
-    private int readAtPosition(ByteBuffer target) throws IOException {
-        try {
-            return file.read(target, position);
-        } catch (StorageException e) {
-            IOException failure = e.kind() == StorageException.Kind.INTERRUPTED
-                    ? new InterruptedIOException(e.getMessage())
-                    : new IOException(e.getMessage());
-            failure.initCause(e);
-            throw failure;
-        }
     }
 
     @Override

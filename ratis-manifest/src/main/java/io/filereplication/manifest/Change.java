@@ -18,36 +18,59 @@ import org.jspecify.annotations.Nullable;
  * {@link io.filereplication.FileChange}. Each path occurs at most once.
  *
  * @param round the {@link Manifest#round()} in which the bytes of the puts were promised
+ * @param fences puts of the entries that they expect. They change nothing, so they need no bytes. They follow the other
+ *     puts in the log
  * @param application bytes for an application that contains the manifest inside its own state machine. The application
  *     gets them if and only if the change takes effect, see {@link ApplyOutcome.Applied}. Usually empty
  */
-public record Change(long round, List<Delete> deletes, List<Put> puts, ByteString application) {
+public record Change(long round, List<Delete> deletes, List<Put> puts, List<Put> fences, ByteString application) {
     /** Maximum number of puts and deletes in one change. */
     public static final int MAX_OPERATIONS = 10_000;
 
     public Change {
         deletes = List.copyOf(deletes);
         puts = List.copyOf(puts);
+        fences = List.copyOf(fences);
         Objects.requireNonNull(application, "application");
-        int operations = deletes.size() + puts.size();
+        int operations = deletes.size() + puts.size() + fences.size();
         if (operations > MAX_OPERATIONS) {
             throw new IllegalArgumentException("The change has " + operations + " puts and deletes, but at most "
                     + MAX_OPERATIONS + " are allowed");
         }
         if (operations > 1) {
             Set<FilePath> named = new HashSet<>();
-            Stream.concat(deletes.stream().map(Delete::path), puts.stream().map(Put::path))
-                    .forEach(path -> {
-                        if (!named.add(path)) {
-                            throw new IllegalArgumentException("A change names " + path + " twice");
-                        }
-                    });
+            paths(deletes, puts, fences).forEach(path -> {
+                if (!named.add(path)) {
+                    throw new IllegalArgumentException("A change names " + path + " twice");
+                }
+            });
         }
+    }
+
+    /** Creates a change without fences. */
+    public Change(long round, List<Delete> deletes, List<Put> puts, ByteString application) {
+        this(round, deletes, puts, List.of(), application);
+    }
+
+    /** The number of puts and deletes in the log. */
+    public int operations() {
+        return deletes.size() + puts.size() + fences.size();
+    }
+
+    /** The path of each operation. */
+    public Stream<FilePath> paths() {
+        return paths(deletes, puts, fences);
+    }
+
+    private static Stream<FilePath> paths(List<Delete> deletes, List<Put> puts, List<Put> fences) {
+        return Stream.concat(
+                deletes.stream().map(Delete::path),
+                Stream.concat(puts.stream(), fences.stream()).map(Put::path));
     }
 
     /** Returns the same change with bytes that were promised in the round {@code present}. */
     public Change inRound(long present) {
-        return new Change(present, deletes, puts, application);
+        return new Change(present, deletes, puts, fences, application);
     }
 
     /** A condition on the current state of a path. */

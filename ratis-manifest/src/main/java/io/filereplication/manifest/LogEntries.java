@@ -152,21 +152,24 @@ public final class LogEntries {
             Change.Expected expected = delete.expected();
             message.addDeletes(expected == null ? each : each.setExpected(message(expected)));
         }
-        for (Change.Put put : change.puts()) {
-            PutProto.Builder each = PutProto.newBuilder()
-                    .setPath(ManifestCodec.bytes(put.path()))
-                    .setSha256(ManifestCodec.bytes(put.sha256()))
-                    .setSizeBytes(put.sizeBytes())
-                    .setCreatedAtMillis(put.createdAt().toEpochMilli())
-                    .setRenews(put.renews());
-            if (!put.attributes().isEmpty()) {
-                each.addAllAttributes(ManifestCodec.messages(put.attributes()));
-            }
-            Change.Expected expected = put.expected();
-            message.addPuts(expected == null ? each : each.setExpected(message(expected)));
-        }
+        change.puts().forEach(put -> message.addPuts(message(put)));
+        change.fences().forEach(fence -> message.addPuts(message(fence)));
         int format = change.puts().stream().anyMatch(Change.Put::renews) ? RENEWAL_FORMAT : FIRST_FORMAT;
         return new Encoded(message.build(), format);
+    }
+
+    private static PutProto.Builder message(Change.Put put) {
+        PutProto.Builder message = PutProto.newBuilder()
+                .setPath(ManifestCodec.bytes(put.path()))
+                .setSha256(ManifestCodec.bytes(put.sha256()))
+                .setSizeBytes(put.sizeBytes())
+                .setCreatedAtMillis(put.createdAt().toEpochMilli())
+                .setRenews(put.renews());
+        if (!put.attributes().isEmpty()) {
+            message.addAllAttributes(ManifestCodec.messages(put.attributes()));
+        }
+        Change.Expected expected = put.expected();
+        return expected == null ? message : message.setExpected(message(expected));
     }
 
     private static ExpectedProto message(Change.Expected expected) {

@@ -111,7 +111,7 @@ final class GroupContext implements GroupFiles.Host {
     }
 
     boolean isLeader() {
-        RaftServer.Division division = division();
+        RaftServer.Division division = running(); // a closed group keeps its last role
         return division != null && division.getInfo().isLeader();
     }
 

@@ -21,8 +21,10 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -52,7 +54,9 @@ public abstract class ChangeDraft implements FileChange {
     private final Map<FilePath, FileEntry> sources = new HashMap<>();
 
     private final Set<CreatedFile> unfinished = new LinkedHashSet<>();
-    private final Map<FilePath, Change.Expected> expected = new LinkedHashMap<>();
+    /** The expected entries. An empty one stands for an unregistered path. */
+    private final Map<FilePath, Optional<FileEntry>> expected = new LinkedHashMap<>();
+
     private ByteString application = ByteString.EMPTY;
     /** 0 unless the caller has set the write quorum. */
     private int copies;
@@ -163,7 +167,7 @@ public abstract class ChangeDraft implements FileChange {
         sources.put(target, source);
         if (target.equals(source.path())) {
             // Otherwise a change of the attributes would undo a concurrent put.
-            expected.putIfAbsent(target, Change.Expected.version(source.lsn()));
+            expected.putIfAbsent(target, Optional.of(source));
             skipRenewal(target);
         }
     }
@@ -211,7 +215,7 @@ public abstract class ChangeDraft implements FileChange {
 
     @Override
     public FileChange expect(FilePath path, @Nullable FileEntry present) {
-        expected.put(path, present == null ? Change.Expected.ABSENT : Change.Expected.version(present.lsn()));
+        expected.put(Objects.requireNonNull(path, "path"), Optional.ofNullable(present));
         return this;
     }
 
@@ -257,21 +261,25 @@ public abstract class ChangeDraft implements FileChange {
                     + " is still open: before the commit, call finish to add it to the change, or close to abandon it");
         }
         Set<FilePath> deleted = deleted();
-        for (FilePath path : expected.keySet()) {
-            if (!puts.containsKey(path) && !deleted.contains(path)) {
-                throw new IllegalArgumentException(
-                        "The change has an expectation for " + path + ", but neither puts nor deletes it");
+        List<Change.Put> fences = new ArrayList<>();
+        expected.forEach((path, entry) -> {
+            if (puts.containsKey(path) || deleted.contains(path)) {
+                return;
             }
-        }
+            // Neither of these operations changes anything if its condition is true.
+            entry.ifPresentOrElse(
+                    wanted -> fences.add(toFence(path, wanted, manifest.get(path))), () -> deleted.add(path));
+        });
         boolean isServed = !puts.isEmpty() && S3Files.isServed(manifest);
         Change change = new Change(
                 NO_ROUND,
                 deleted.stream()
-                        .map(path -> new Change.Delete(path, expected.get(path)))
+                        .map(path -> new Change.Delete(path, condition(path)))
                         .toList(),
                 puts.entrySet().stream()
                         .map(put -> toPut(put.getKey(), put.getValue(), manifest.get(put.getKey()), isServed, now))
                         .toList(),
+                fences,
                 application);
         ended = true;
         return change;
@@ -291,8 +299,40 @@ public abstract class ChangeDraft implements FileChange {
                 put.sizeBytes(),
                 put.createdAt(),
                 attributes,
-                expected.get(path),
+                condition(path),
                 !unrenewed.contains(path));
+    }
+
+    /** Prefers the manifest's own entry, because the condition compares only the log position of {@code wanted}. */
+    private Change.Put toFence(FilePath path, FileEntry wanted, @Nullable FileEntry present) {
+        FileEntry same = present != null && present.lsn().equals(wanted.lsn()) ? present : wanted;
+        return new Change.Put(
+                path, same.sha256(), same.sizeBytes(), same.createdAt(), same.attributes(), condition(path));
+    }
+
+    private Change.@Nullable Expected condition(FilePath path) {
+        Optional<FileEntry> entry = expected.get(path);
+        return entry == null
+                ? null
+                : new Change.Expected(entry.map(FileEntry::lsn).orElse(null));
+    }
+
+    /** The paths that the change puts or deletes, without those that it only expects. */
+    List<FilePath> written() {
+        return Stream.concat(deleted().stream(), puts.keySet().stream()).toList();
+    }
+
+    /**
+     * Returns true if {@code manifest} has a later version of a path than the expected one. Any other mismatch can come
+     * from a manifest that lags.
+     */
+    boolean isOutdated(Manifest manifest) {
+        return expected.entrySet().stream().anyMatch(each -> {
+            FileEntry present = manifest.get(each.getKey());
+            return present != null
+                    && each.getValue().isPresent()
+                    && present.lsn().isAfter(each.getValue().get().lsn());
+        });
     }
 
     /** The paths that lose their file and get no other. */
@@ -313,10 +353,8 @@ public abstract class ChangeDraft implements FileChange {
         List<String> reasons = new ArrayList<>();
         expected.forEach((path, wanted) -> {
             FileEntry now = present.get(path);
-            boolean isAsExpected =
-                    now == null ? wanted.version() == null : now.lsn().equals(wanted.version());
-            if (!isAsExpected) {
-                reasons.add(now == null ? path + " is not registered any more" : path + " is registered as " + now);
+            if (!Optional.ofNullable(now).map(FileEntry::lsn).equals(wanted.map(FileEntry::lsn))) {
+                reasons.add(now == null ? path + " is not registered any more" : describe(now));
             }
         });
         if (reasons.isEmpty()) {
@@ -331,6 +369,12 @@ public abstract class ChangeDraft implements FileChange {
                 + (more > 0 ? "; and " + more + " others" : "");
         return new ChangeRefusedException(
                 ChangeRefusedException.Reason.CONFLICT, "The change conflicts with registered files: " + why, present);
+    }
+
+    /** The text of an entry has the position of its content, which stays after a renewal or new attributes. */
+    private static String describe(FileEntry winner) {
+        String later = winner.lsn().equals(winner.contentLsn()) ? "" : ", and was last written at " + winner.lsn();
+        return winner.path() + " is registered as " + winner + later;
     }
 
     /** Adds the reason why {@code path} cannot be a file: a parent is a file, or {@code path} is a directory. */

@@ -226,6 +226,9 @@ final class LocalCommit {
     private void beginAttempt() {
         try {
             requireNotAborted();
+            if (draft.isOutdated(node.manifest())) {
+                throw draft.rejection(Outcome.CONFLICT, Writer.entriesOf(change, node.manifest()), node.manifest());
+            }
             counted.clear();
             for (Change.Put put : change.puts()) {
                 FileEntry present = node.manifest().get(put.path());

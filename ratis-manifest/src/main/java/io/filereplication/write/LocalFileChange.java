@@ -27,7 +27,6 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -372,12 +371,8 @@ final class LocalFileChange extends ChangeDraft {
     CompletableFuture<List<FileEntry>> submit(
             Function<List<FilePath>, CompletableFuture<Void>> earlier, @Nullable BooleanSupplier condition) {
         Change change = toChange(node.manifest(), node.clock().instant());
-        List<FilePath> paths = Stream.concat(
-                        change.deletes().stream().map(Change.Delete::path),
-                        change.puts().stream().map(Change.Put::path))
-                .toList();
         track();
-        commit.begin(change, earlier.apply(paths), condition);
+        commit.begin(change, earlier.apply(written()), condition);
         return commit.result;
     }
 

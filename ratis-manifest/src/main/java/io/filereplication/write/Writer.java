@@ -364,7 +364,7 @@ public final class Writer implements AutoCloseable {
         }
 
         private int operations() {
-            return change == null ? 1 : change.deletes().size() + change.puts().size();
+            return change == null ? 1 : change.operations();
         }
 
         private int bytes() {
@@ -786,8 +786,7 @@ public final class Writer implements AutoCloseable {
     /** Returns the entries that the paths of {@code change} have now. */
     public static Map<FilePath, FileEntry> entriesOf(Change change, Manifest manifest) {
         Map<FilePath, FileEntry> present = new LinkedHashMap<>();
-        change.deletes().forEach(delete -> present.computeIfAbsent(delete.path(), manifest::get));
-        change.puts().forEach(put -> present.computeIfAbsent(put.path(), manifest::get));
+        change.paths().forEach(path -> present.computeIfAbsent(path, manifest::get));
         return present;
     }
 

@@ -36,7 +36,9 @@ import java.lang.reflect.Proxy;
 import java.net.URI;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
+import java.nio.channels.ClosedChannelException;
 import java.nio.channels.FileChannel;
+import java.nio.channels.NonWritableChannelException;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.channels.SeekableByteChannel;
 import java.nio.charset.StandardCharsets;
@@ -394,6 +396,91 @@ abstract class FileReplicationContract {
     }
 
     @Test
+    void aChannelSeeksReadsAndClosesItsFile() throws Exception {
+        try (OpenFile file = files().open(put("seekable/a", "0123456789"))) {
+            SeekableByteChannel channel = file.newChannel();
+            ByteBuffer bytes = ByteBuffer.allocate(4);
+            assertThat(channel.size()).isEqualTo(10);
+            assertThat(channel.position(8).read(bytes)).isEqualTo(2);
+            assertThat(channel.read(bytes)).isEqualTo(-1);
+            assertThat(channel.position(3).read(bytes)).isEqualTo(2);
+            assertThat(bytes.array()).asString().isEqualTo("8934");
+            assertThat(channel.position()).isEqualTo(5);
+            assertThat(channel.position(99).read(bytes.clear())).isEqualTo(-1);
+            assertThatThrownBy(() -> channel.position(-1)).isInstanceOf(IllegalArgumentException.class);
+            assertThatThrownBy(() -> channel.write(bytes)).isInstanceOf(NonWritableChannelException.class);
+            assertThatThrownBy(() -> channel.truncate(0)).isInstanceOf(NonWritableChannelException.class);
+
+            channel.close();
+
+            assertThat(channel.isOpen()).isFalse();
+            assertThatThrownBy(() -> channel.read(bytes)).isInstanceOf(ClosedChannelException.class);
+            assertThatThrownBy(() -> file.read(bytes, 0)).isInstanceOf(StorageException.class);
+        }
+    }
+
+    @Test
+    void anExpectedFileThatTheChangeDoesNotTouchIsAFence() throws Exception {
+        FileEntry token = put("fence/token", "n1");
+        FileEntry written;
+        try (FileChange change = files().change()) {
+            change.expect(token.path(), token).expect(FilePath.of("fence/stop"), null);
+            List<FileEntry> entries =
+                    change.put(FilePath.of("fence/a"), source("first")).commit();
+            written = files().get(FilePath.of("fence/a"));
+            assertThat(entries).containsExactly(written);
+        }
+        assertThat(files().list("fence/", null, 10)).containsExactly(written, token);
+
+        FileEntry taken = put("fence/token", "n2");
+        FileEntry stop = put("fence/stop", "");
+        assertFenced(written, change -> change.expect(token.path(), token), taken);
+        assertFenced(written, change -> change.expect(stop.path(), null), stop);
+        files().delete(taken.path());
+        assertFenced(written, change -> change.expect(taken.path(), taken));
+        assertThat(files().list("fence/", null, 10)).containsExactly(written, stop);
+    }
+
+    private void assertFenced(FileEntry victim, Consumer<FileChange> fence, FileEntry... winners) {
+        try (FileChange change = files().change()) {
+            fence.accept(change.delete(victim.path()));
+            ChangeRefusedException refused = catchThrowableOfType(ChangeRefusedException.class, change::commit);
+            assertThat(refused.reason()).isEqualTo(ChangeRefusedException.Reason.CONFLICT);
+            assertThat(refused.present().values()).hasSize(1 + winners.length).contains(victim);
+            assertThat(refused.present().values()).containsAll(List.of(winners));
+        }
+    }
+
+    @Test
+    void aFenceComparesOnlyTheLogPositionAndNeverRegistersTheExpectedEntry() throws Exception {
+        FileEntry token = put("rebuilt/token", "n1");
+        FileEntry rebuilt = new FileEntry(
+                token.path(),
+                Sha256.OF_EMPTY,
+                0,
+                token.originNodeId(),
+                Instant.EPOCH,
+                HOT,
+                token.contentLsn(),
+                token.lsn());
+        try (FileChange change = files().change()) {
+            change.put(FilePath.of("rebuilt/a"), source("text")).expect(token.path(), rebuilt);
+            assertThat(change.commit()).hasSize(1);
+        }
+        assertThat(files().get(token.path())).isEqualTo(token);
+    }
+
+    @Test
+    void aConflictNamesThePositionOfAWinnerWithTheSameBytes() throws Exception {
+        FileEntry token = put("winner/token", "");
+        FileEntry winner = later(token, (change, present) -> change.copy(token, token.path(), HOT));
+        try (FileChange change = files().change()) {
+            assertThatThrownBy(change.copy(token, token.path(), Attributes.NONE)::commit)
+                    .hasMessageContaining("was last written at " + winner.lsn());
+        }
+    }
+
+    @Test
     void aChangeTakesEffectAsAWholeOrNotAtAll() throws Exception {
         FileEntry one = put("change/1", "1");
         FileEntry stale = put("change/2", "2");
@@ -485,8 +572,6 @@ abstract class FileReplicationContract {
         assertThatThrownBy(() -> change.put(path, source("text"), Attributes.NONE))
                 .isInstanceOf(IllegalArgumentException.class);
         assertThatThrownBy(() -> change.copies(0)).isInstanceOf(IllegalArgumentException.class);
-        assertThatThrownBy(() -> change.expect(FilePath.of("mistake/b"), null).commitAsync())
-                .isInstanceOf(IllegalArgumentException.class);
         change.close();
         assertThatThrownBy(change::commit).isInstanceOf(IllegalStateException.class);
         assertThatThrownBy(() -> change.delete(FilePath.of("mistake/c"))).isInstanceOf(IllegalStateException.class);
@@ -495,7 +580,7 @@ abstract class FileReplicationContract {
     @Test
     void theWritesOfAPathTakeEffectInTheOrderOfTheirCalls() throws Exception {
         Path large = Files.write(outside.resolve("large"), new byte[2 << 20]);
-        List<FilePath> paths = Stream.of("order/a", "order/b", "order/c", "order/d")
+        List<FilePath> paths = Stream.of("turns/a", "turns/b", "turns/c", "turns/d")
                 .map(FilePath::of)
                 .toList();
 
@@ -504,14 +589,14 @@ abstract class FileReplicationContract {
         CompletableFuture<FileEntry> second = files().putAsync(paths.get(1), large, HOT);
         assertThat(files().delete(paths.get(1))).isTrue();
         CompletableFuture<FileEntry> third = files().putAsync(paths.get(2), large, HOT);
-        FileEntry blocking = put("order/c", "blocking");
+        FileEntry blocking = put("turns/c", "blocking");
         CompletableFuture<FileEntry> fourth = files().putAsync(paths.get(3), large, HOT);
         CompletableFuture<?> change = files().change().delete(paths.get(3)).commitAsync();
 
         assertThat(CompletableFuture.allOf(first, second, third, fourth, change))
                 .succeedsWithin(LONG);
         assertThat(deleted).succeedsWithin(LONG).isEqualTo(true);
-        assertThat(files().list("order/", null, 10)).containsExactly(blocking);
+        assertThat(files().list("turns/", null, 10)).containsExactly(blocking);
     }
 
     @Test

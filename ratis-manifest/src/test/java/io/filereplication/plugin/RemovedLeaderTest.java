@@ -39,6 +39,8 @@ class RemovedLeaderTest {
         put(leader);
         RaftServer.Division division = leader.server().getDivision(cluster.id());
         await().atMost(BOUND).until(() -> division.getInfo().isLeaderReady());
+        assertThat(leader.group().isLeader()).isTrue();
+        assertThat(cluster.node(voters[1]).group().isLeader()).isFalse();
         cluster.stop(voters[3]);
         long missed = division.getRaftLog().getNextIndex();
         await().atMost(BOUND).pollInterval(Duration.ofMillis(1)).until(() -> {
@@ -51,6 +53,7 @@ class RemovedLeaderTest {
         await().atMost(BOUND)
                 .untilAsserted(
                         () -> assertThat(division.getInfo().getLifeCycleState()).isEqualTo(LifeCycle.State.CLOSED));
+        assertThat(leader.group().isLeader()).isFalse();
     }
 
     private void put(FileReplicationNode node) throws Exception {

@@ -17,6 +17,7 @@ import io.filereplication.Lsn;
 import io.filereplication.ManifestListener;
 import io.filereplication.NodeId;
 import io.filereplication.OutcomeUnknownException;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.TooFewCopiesException;
 import io.filereplication.client.OneNodesFiles;
@@ -268,6 +269,54 @@ final class FileChangeTest {
                 .hasMessageContaining("d/b is registered as " + unexpected);
         assertPublished(Map.of(A, "2", B, "b"));
         assertThat(node.kept()).isEmpty();
+    }
+
+    @Test
+    void aChangeThatExpectsAnEarlierVersionIsRefusedWithoutAHoldRequest() throws Exception {
+        FileEntry stale = put(A, "1");
+        FileEntry token = put(A, "2");
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER);
+        long index = node.log.manifest.appliedIndex();
+
+        ChangeRefusedException refused =
+                rejection(commit(put(node.files.change(), B, "b").expect(A, stale)));
+
+        assertThat(refused.present()).isEqualTo(Map.of(A, token));
+        assertThat(node.toHold).isEmpty();
+        assertThat(node.log.manifest.appliedIndex()).isEqualTo(index);
+        assertThat(node.kept()).isEmpty();
+    }
+
+    @Test
+    void theLogDecidesEachMismatchThatALaggingNodeCouldShow() throws Exception {
+        FileEntry token = put(A, "1");
+        Lsn later = new Lsn(token.lsn().index() + 100, 0);
+        FileEntry unseen =
+                new FileEntry(A, Sha256.OF_EMPTY, 0, OTHER, token.createdAt(), Attributes.NONE, later, later);
+        long index = node.log.manifest.appliedIndex();
+
+        for (FileChange change : List.of(
+                node.files.change().expect(A, unseen),
+                node.files.change().expect(A, null),
+                node.files.change().expect(B, unseen))) {
+            assertThat(rejection(commit(change)).reason()).isEqualTo(Reason.CONFLICT);
+            assertThat(node.log.manifest.appliedIndex()).isEqualTo(++index);
+        }
+        assertThat(node.log.manifest.list("", "", "", 10)).containsExactly(token);
+    }
+
+    @Test
+    void aFenceNeedsNoHolder() throws Exception {
+        FileEntry token = put(A, "token");
+        put(B, "b");
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER);
+
+        assertThat(commit(node.files.change().delete(B).expect(A, token))).isCompletedWithValue(List.of());
+
+        assertThat(node.toHold).isEmpty();
+        assertThat(node.log.manifest.list("", "", "", 10)).containsExactly(token);
+        node.time.advance(CALL); // the puller removes a file only after a pause
+        assertPublished(Map.of(A, "token"));
     }
 
     @Test
@@ -602,16 +651,6 @@ final class FileChangeTest {
             assertThatThrownBy(() -> put(change, B, "2")).isInstanceOf(IllegalStateException.class);
         }
         assertPublished(Map.of(A, "1"));
-    }
-
-    @Test
-    void anExpectationForAPathOutsideTheChangeIsRejected() throws Exception {
-        try (FileChange change = put(node.files.change(), A, "1").expect(B, null)) {
-            assertThatThrownBy(change::commitAsync)
-                    .isInstanceOf(IllegalArgumentException.class)
-                    .hasMessageContaining("d/b");
-        }
-        assertThat(node.kept()).isEmpty();
     }
 
     @Test

@@ -50,7 +50,7 @@ public final class ChangeCommand extends ControlCommand {
             names = "--expect",
             paramLabel = "PATH=LOG_POSITION",
             description =
-                    "Rejects the change unless PATH still has this log position. The change must put or delete PATH. Give the field 'lsn' of 'fr stat --json', or '"
+                    "Rejects the change unless PATH still has this log position. Give the field 'lsn' of 'fr stat --json', or '"
                             + ABSENT + "'.")
     private List<String> expected = new ArrayList<>();
 
