@@ -73,9 +73,9 @@ public final class ReadmeCheck {
         }
     }
 
-    /** The directory and the leader of a demo differ between runs, and Maven prints escape sequences. */
+    /** The directory, the leader and the times of a demo differ between runs, and Maven prints escape sequences. */
     private static String withoutNumbers(String text) {
-        return text.replace("\033[0m", "").replaceAll("(?<=cluster|\\bn)\\d+", "");
+        return text.replace("\033[0m", "").replaceAll("(?<=cluster|\\bn|after )[\\d.]*\\d", "");
     }
 
     private void awaitReady(Shell server, String url) throws Exception {

@@ -69,6 +69,15 @@ class ReadmeTest {
                         .text());
     }
 
+    /** {@code .ci/example} runs that example, whose demo freezes and kills its writers. */
+    @Test
+    void theCodeOfOneWriterIsThatOfTheExample() throws Exception {
+        assertThat(Documents.blocks(Documents.root().resolve("docs/one-writer.md"), "java"))
+                .extracting(block -> "package example.failover;\n\n" + block.text())
+                .containsExactly(
+                        Documents.read(PROJECTS + "/rocksdb-failover/src/main/java/example/failover/OneWriter.java"));
+    }
+
     @Test
     void theFiguresOfTheReadmeAreThoseOfPerformance() throws Exception {
         String performance = Documents.read("docs/performance.md");
@@ -134,6 +143,7 @@ class ReadmeTest {
                 PROJECTS + "/large-values/pom.xml",
                 PROJECTS + "/lucene-search/pom.xml",
                 PROJECTS + "/parquet-store/pom.xml",
+                PROJECTS + "/rocksdb-failover/pom.xml",
                 PROJECTS + "/spring-models/pom.xml")) {
             assertThat(Documents.read(file))
                     .containsIgnoringWhitespaces("ratis-manifest</artifactId><version>" + version + "</version>");

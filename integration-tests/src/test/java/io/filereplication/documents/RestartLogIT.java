@@ -44,8 +44,8 @@ class RestartLogIT {
 
     @BeforeAll
     static void restartEachServer(@TempDir Path directory) throws Exception {
-        String page = Documents.read("docs/embedding.md");
-        int section = page.indexOf("\n### Logging");
+        String page = Documents.read("docs/operations.md");
+        int section = page.indexOf("\n## Logging");
         manual = page.substring(section, page.indexOf("\n#", section + 1));
         Path file = directory.resolve("log");
         Process servers = new ProcessBuilder(command(directory))

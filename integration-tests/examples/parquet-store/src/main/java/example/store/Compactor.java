@@ -78,7 +78,6 @@ record Compactor(FileReplication files, FollowedViews views, Database database, 
     /** The commit fails if another node has merged or deleted an input, or if an operator has stopped the compactor. */
     private static void deleteAndCommit(FileChange change, List<FileEntry> inputs) throws Exception {
         inputs.forEach(input -> change.delete(input.path()).expect(input.path(), input));
-        change.delete(STOPPED).expect(STOPPED, null); // expect() needs a put or a delete of its path
-        change.commit();
+        change.expect(STOPPED, null).commit();
     }
 }

@@ -7,7 +7,6 @@ import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import io.filereplication.FollowedViews;
 import io.filereplication.plugin.FileReplicationNode;
-import io.filereplication.status.NodeStatus;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.net.InetSocketAddress;
@@ -119,7 +118,7 @@ public final class StoreServer {
 
     private void compactIfLeader() {
         try {
-            if (node.group().members().here().role() == NodeStatus.Role.LEADER) {
+            if (node.group().isLeader()) {
                 compactor.runOnce();
             }
         } catch (Exception e) {
