@@ -5,18 +5,28 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.Attributes;
+import io.filereplication.FileChange;
+import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.workaround.MetadataFix;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.util.CodeInjectionForTesting;
+import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -117,6 +127,48 @@ class StalledAdditionTest {
         }
         leader.group().changeMembers().add(n2.peer(), LIMIT);
         await().atMost(LIMIT).until(() -> problems(leader).isEmpty());
+    }
+
+    @Test
+    @Tag("long")
+    void aNodeWhoseDownloadOfTheSnapshotOutlastsAnAttemptIsAdded() throws Exception {
+        FileReplicationNode leader = startLeaderWithPurgedLog();
+        FileReplicationNode added = cluster.start(n2.nodeBuilder(cluster.group()));
+        // The snapshot takes about 80 s.
+        added.limitIncoming(OptionalLong.of(55_000), OptionalLong.empty());
+
+        assertThat(leader.group().changeMembers().add(n2.peer(), LIMIT.multipliedBy(4)))
+                .containsExactlyInAnyOrderElementsOf(peersOf(n1, n2));
+
+        await().atMost(LIMIT).until(() -> problems(leader).isEmpty());
+    }
+
+    /** The manifest has 4,800 empty files with a kilobyte of attributes each. */
+    private FileReplicationNode startLeaderWithPurgedLog() throws Exception {
+        RaftProperties properties = new RaftProperties();
+        RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, 10);
+        RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("1KB"));
+        RaftServerConfigKeys.Log.setPurgePreservationLogNum(properties, 1);
+        FileReplicationNode leader =
+                cluster.start(n1.nodeBuilder(cluster.group(n1)).setProperties(properties));
+        Path empty = cluster.source("");
+        for (int batch = 0; batch < 8; batch++) {
+            try (FileChange change = leader.files().change()) {
+                for (int i = 0; i < 600; i++) {
+                    String value = "x".repeat(230) + batch + "/" + i;
+                    Attributes attributes = Attributes.of(Map.of("a", value, "b", value, "c", value, "d", value));
+                    change.put(FilePath.of(batch + "/" + i), empty, attributes);
+                }
+                change.commit();
+            }
+        }
+        RaftLog log = leader.server().getDivision(cluster.id()).getRaftLog();
+        long last = log.getLastCommittedIndex();
+        await().atMost(LIMIT).pollInSameThread().until(() -> {
+            cluster.putNow(leader, "filler" + log.getNextIndex());
+            return log.getStartIndex() > last;
+        });
+        return leader;
     }
 
     private static List<Problem> problems(FileReplicationNode node) {
