@@ -3,25 +3,29 @@ package io.filereplication.benchmark;
 import static io.filereplication.benchmark.S3Servers.BUCKET;
 
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.LongPredicate;
 
 /**
- * The benchmark {@code release-rates}: the speed of reads, puts and fetches relative to the build in
+ * The benchmark {@code release-rates}: the speed of reads, puts, deletes and fetches relative to the build in
  * {@code -Dbenchmark.released.jar}. As in {@link ReleaseBenchmark}, both builds run all the time and take short turns.
  */
 record RatesBenchmark(Workspace workspace, Report report, boolean quick) {
     private static final long LARGE_BYTES = 64 << 20;
     private static final long MEDIUM_BYTES = 256 << 10;
+    private static final int DELETED_FILES = 2_000;
+    private static final Duration DELETE_TIMEOUT = Duration.ofMinutes(1);
     private static final String LARGE = BUCKET + "/large";
     private static final String MEDIUM = BUCKET + "/medium";
 
     private enum Row {
         GETS,
         PUTS,
-        FETCHES
+        FETCHES,
+        CHANGES
     }
 
     /** Does some work on the nodes of one build, and returns its rate in any unit. */
@@ -50,11 +54,16 @@ record RatesBenchmark(Workspace workspace, Report report, boolean quick) {
                 fetches(jar.get());
                 continue;
             }
+            if (row == Row.CHANGES) {
+                deletes(jar.get());
+            }
             try (S3Servers ours = new S3Servers(workspace);
                     S3Servers released = new S3Servers(workspace)) {
                 Pair<S3Workload> builds = new Pair<>(start(ours, S3Stores.newestJar()), start(released, jar.get()));
                 if (row == Row.GETS) {
                     gets(builds);
+                } else if (row == Row.CHANGES) {
+                    smallPuts(builds);
                 } else {
                     puts(builds);
                 }
@@ -89,8 +98,12 @@ record RatesBenchmark(Workspace workspace, Report report, boolean quick) {
         return timed((build, goesOn) -> build.getRanges(content, LARGE, bytes, goesOn));
     }
 
+    private void smallPuts(Pair<S3Workload> builds) throws Exception {
+        compare("put_4k", ">= 0.95", builds, timed((build, goesOn) -> build.putSmall(S3Workload.CONNECTIONS, goesOn)));
+    }
+
     private void puts(Pair<S3Workload> builds) throws Exception {
-        compare("put_4k", ">= 0.9", builds, timed((build, goesOn) -> build.putSmall(S3Workload.CONNECTIONS, goesOn)));
+        smallPuts(builds);
         compare("put_2m", ">= 0.9", builds, newObjects(2 << 20));
         compare("put_64m", ">= 0.9", builds, newObjects(LARGE_BYTES));
     }
@@ -124,6 +137,32 @@ record RatesBenchmark(Workspace workspace, Report report, boolean quick) {
             compare("fetch_2m", ">= 0.9", builds, build -> fetch(build, FileTree.of(16, 2 << 20)));
             compare("fetch_4k", ">= 0.95", builds, build -> fetch(build, FileTree.of(1_000, 4 << 10)));
         }
+    }
+
+    private void deletes(Path jar) throws Exception {
+        Path ourDirectory = workspace.onDisk("ours-deletes");
+        Path otherDirectory = workspace.onDisk("released-deletes");
+        try (NodeGroup ours = NodeGroup.start(workspace, ourDirectory, 1);
+                NodeGroup released = Workspace.withJar(jar, () -> NodeGroup.start(workspace, otherDirectory, 1))) {
+            compare("delete_2000", ">= 0.95", new Pair<>(ours, released), build -> delete(build.leader()));
+        }
+    }
+
+    /** Registers a tree, and times one change that deletes it, until its directory has left the storage root. */
+    private static double delete(ChildNode node) throws IOException, InterruptedException {
+        String name = "tree-" + System.nanoTime();
+        Path directory = node.files().resolve(name);
+        FileTree.of(DELETED_FILES, 16).write(directory);
+        node.register(name);
+        long begun = System.nanoTime();
+        node.delete(name, DELETED_FILES);
+        while (Files.exists(directory)) {
+            if (System.nanoTime() - begun > DELETE_TIMEOUT.toNanos()) {
+                throw new IOException(directory + " is still there after " + DELETE_TIMEOUT.toSeconds() + " s");
+            }
+            Thread.sleep(1);
+        }
+        return (double) DELETED_FILES / (System.nanoTime() - begun);
     }
 
     /** The leader registers a tree while the other node pauses, and that node then fetches it. */

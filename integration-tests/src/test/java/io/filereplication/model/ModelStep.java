@@ -232,21 +232,37 @@ sealed interface ModelStep {
 
         @Override
         public void run(Nodes nodes, Model model) throws Exception {
-            if (door == Door.COMMAND) {
+            if (door == Door.COMMAND && !namesLostVersion(nodes)) {
                 nodes.fr(node, "restore", name, replaces ? "--replace" : "", "--since=1d");
                 return;
             }
-            Model.Copy chosen = chosen(model).get(name);
-            DeletedFile version = nodes.files(node).versions(name).stream()
-                    .filter(file ->
-                            chosen != null && chosen.is(file.entry().path().value(), ModelChecks.file(file.entry())))
-                    .findAny()
-                    .orElseThrow(() -> new Nodes.Rejected("the trash has no such version"));
-            FilePath path = version.entry().path();
-            nodes.change(
-                    node,
-                    change -> change.restore(version)
-                            .expect(path, nodes.files(node).get(path)));
+            Map<String, Model.Copy> chosen = chosen(model);
+            List<DeletedFile> versions = nodes.files(node).versions(name).stream()
+                    .filter(file -> {
+                        String path = file.entry().path().value();
+                        return chosen.containsKey(path) && chosen.get(path).is(path, ModelChecks.file(file.entry()));
+                    })
+                    .toList();
+            if (versions.isEmpty()) {
+                throw new Nodes.Rejected("the trash has no such version");
+            }
+            nodes.change(node, change -> {
+                for (DeletedFile version : versions) {
+                    FilePath path = version.entry().path();
+                    change.restore(version).expect(path, nodes.files(node).get(path));
+                }
+                return change;
+            });
+        }
+
+        /** The model knows only the versions that a node keeps, so the API restores them in such a case. */
+        private boolean namesLostVersion(Nodes nodes) throws Exception {
+            try {
+                nodes.fr(node, "restore", name, replaces ? "--replace" : "", "--since=1d", "--dry-run");
+                return false;
+            } catch (Nodes.Rejected e) {
+                return e.getMessage().contains("is not restored, because this node does not keep");
+            }
         }
     }
 

@@ -23,6 +23,7 @@ import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -120,7 +121,8 @@ public final class Manifest implements ManifestView {
     /** The newest format that an accepted proposal enables. This manifest may not have applied that log entry yet. */
     private volatile int acceptedFormat;
 
-    private volatile Runnable beforeSnapshots = () -> {};
+    private final List<Runnable> beforeSnapshots = new CopyOnWriteArrayList<>();
+    private volatile LongConsumer beforeLoads = lastEntryIndex -> {};
     private volatile boolean paused;
     private volatile boolean loading;
     private volatile NodeLog log;
@@ -472,7 +474,7 @@ public final class Manifest implements ManifestView {
      */
     public ManifestSnapshot beginSnapshot() {
         ManifestState target = state;
-        return new ManifestSnapshot(target, target.beginCut(), group, beforeSnapshots);
+        return new ManifestSnapshot(target, target.beginCut(), group, () -> beforeSnapshots.forEach(Runnable::run));
     }
 
     /**
@@ -482,7 +484,26 @@ public final class Manifest implements ManifestView {
      */
     @Internal
     public void beforeSnapshots(Runnable task) {
-        beforeSnapshots = task;
+        beforeSnapshots.add(task);
+    }
+
+    /**
+     * Passes the {@link #lastEntryIndex} of each snapshot to {@code task}, just before the snapshot replaces the
+     * manifest. The task must not block. Internal: not for applications.
+     */
+    @Internal
+    public void beforeLoads(LongConsumer task) {
+        beforeLoads = task;
+    }
+
+    /** The index of the last log entry of any writer, or -1. No later entry has changed a file. */
+    @Internal
+    public long lastEntryIndex() {
+        return lastEntryIndex(state);
+    }
+
+    private static long lastEntryIndex(ManifestState state) {
+        return state.sessions().stream().mapToLong(Session::lastIndex).max().orElse(-1);
     }
 
     /** Writes a snapshot of the current manifest on the calling thread; see {@link ManifestSnapshot#writeTo}. */
@@ -523,6 +544,7 @@ public final class Manifest implements ManifestView {
                     "The snapshot named for index " + index + " shows index " + fresh.appliedIndex());
         }
         boolean inUse = state.appliedIndex() >= 0;
+        beforeLoads.accept(lastEntryIndex(fresh));
         state = fresh;
         stopped = null;
         counters.loaded(fresh.appliedIndex(), inUse);

@@ -36,6 +36,7 @@ import io.filereplication.store.StoreHost.Wanted;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.stream.DataStreamTransport;
 import io.filereplication.time.Scheduler;
+import io.filereplication.undo.RemovalRecords;
 import io.filereplication.upgrade.FormatUpgrade;
 import io.filereplication.wire.Credentials;
 import java.io.IOException;
@@ -68,6 +69,7 @@ final class GroupParts implements AutoCloseable {
 
     final GroupContext context;
     final Manifest manifest;
+    final RemovalRecords removals;
     final GroupRaft raft;
     final GroupLeadership leadership;
     final GroupFiles files;
@@ -141,7 +143,9 @@ final class GroupParts implements AutoCloseable {
                 context.self(), enrollment, settings.addresses(), settings.storageRoot(), properties, context.log());
         stateMachine = kind.isFileGroup() ? newStateMachine(properties, onRemoved) : null;
         manifest = stateMachine == null ? Objects.requireNonNull(settings.manifest()) : stateMachine.manifest();
-        store = openStore();
+        LocalDisk disk = openDisk();
+        store = openStore(disk);
+        removals = openRemovals(disk);
 
         raft = new GroupRaft(
                 context,
@@ -205,13 +209,16 @@ final class GroupParts implements AutoCloseable {
         return machine;
     }
 
-    /** The store uses the puller and the writer only after the group has started. */
-    private LocalFiles openStore() throws StorageException {
+    private LocalDisk openDisk() throws StorageException {
         ReadAccess readers = node.parameters.get(ReadAccess.PARAMETER, ReadAccess.class);
-        LocalDisk disk = LocalDisk.open(
+        return LocalDisk.open(
                 settings().storageRoot(),
                 readers == null ? ReadAccess.UMASK : readers,
                 warning -> context.log().warn(LOG, "{}", warning));
+    }
+
+    /** The store uses the puller and the writer only after the group has started. It closes the disk. */
+    private LocalFiles openStore(LocalDisk disk) throws StorageException {
         LocalFiles opened = null;
         try {
             StoreHost host = new StoreHost(
@@ -231,6 +238,18 @@ final class GroupParts implements AutoCloseable {
                 disk.close();
             }
         }
+    }
+
+    private RemovalRecords openRemovals(LocalDisk disk) {
+        return context.own(new RemovalRecords(
+                manifest,
+                disk,
+                new RemovalRecords.Limits(
+                        node.settings.trash().time(), store.trash().maxBytes()),
+                () -> store.distrust() == null,
+                context.newScheduler("removals", 1),
+                context.clock(),
+                context.newLog()));
     }
 
     private GroupFiles newFiles(PullerConfig pull) {
@@ -323,6 +342,7 @@ final class GroupParts implements AutoCloseable {
                 leadership,
                 files,
                 store,
+                removals,
                 disks,
                 polling,
                 node.startPeriod,
@@ -334,7 +354,10 @@ final class GroupParts implements AutoCloseable {
 
     /** Subscribes the parts to the events of the parts that were created before them. */
     private void subscribe() {
+        // The records come first, so that the trash never has an earlier time for a removal.
+        removals.subscribe(this::onUnrecordedClaims);
         files.subscribe(this::onUnrecordedClaims);
+        var unusedOpening = raft.writer.opened().thenRun(removals::opened);
         // A leader acknowledges its entries to nobody, so only applying them reports their arrival.
         manifest.addListener(raft.participation);
         if (stateMachine != null) {

@@ -9,6 +9,7 @@ import io.filereplication.recovery.RecoverySyncs;
 import io.filereplication.shipping.InstallationSyncs;
 import io.filereplication.snapshot.SnapshotSyncs;
 import io.filereplication.store.StoreSyncs;
+import io.filereplication.undo.UndoSyncs;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.lang.reflect.InvocationTargetException;
@@ -31,6 +32,7 @@ final class Scenarios {
             MembershipSyncs.class,
             RecoverySyncs.class,
             PluginSyncs.class,
+            UndoSyncs.class,
             BackupSyncs.class,
             CommandSyncs.class);
 

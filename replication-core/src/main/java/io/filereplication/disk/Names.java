@@ -16,6 +16,7 @@ public final class Names {
     public static final String PARTIAL = OWN + "/partial";
     public static final String KEPT = OWN + "/kept";
     public static final String TRASH = OWN + "/trash";
+    public static final String REMOVALS = OWN + "/removals";
     public static final String DIGESTS = OWN + "/digests";
     public static final String CHECKSUMS = OWN + "/checksums";
     static final String RESERVE = OWN + "/reserve";
@@ -23,7 +24,7 @@ public final class Names {
     public static final String SNAPSHOT_LISTS = OWN + "/lists";
     /** The directories that a store expects even while they are empty. */
     static final Set<String> PERMANENT =
-            Set.of(PARTIAL, KEPT, TRASH, DIGESTS, CHECKSUMS, SNAPSHOT_FILES, SNAPSHOT_LISTS);
+            Set.of(PARTIAL, KEPT, TRASH, REMOVALS, DIGESTS, CHECKSUMS, SNAPSHOT_FILES, SNAPSHOT_LISTS);
     /** Prefix of the registered files that stand for the buckets and folders of S3. */
     public static final String S3_MARKERS = ".s3-markers/";
     /** Prefix of the parts of S3's multipart uploads. */

@@ -21,7 +21,7 @@ import java.util.TreeMap;
 import java.util.zip.CRC32C;
 
 /**
- * The encoding that the journal and the lists of the trash share. All numbers are big-endian.
+ * The encoding that the journal, the lists of the trash and the records of removals share. All numbers are big-endian.
  *
  * <pre>
  *   a record            length (4 bytes), CRC32C (4), payload
@@ -86,6 +86,11 @@ public final class RecordCodec {
         }
 
         public void entry(FileEntry entry) {
+            entry(entry, entry.attributes());
+        }
+
+        /** Writes the entry with {@code written} in place of its attributes. */
+        public void entry(FileEntry entry, Attributes written) {
             path(entry.path());
             byte[] sha256 = entry.sha256().toBytes();
             write(sha256, 0, sha256.length);
@@ -94,7 +99,7 @@ public final class RecordCodec {
             number(entry.contentLsn().ordinal(), Integer.BYTES);
             number(entry.createdAt().toEpochMilli(), Long.BYTES);
             text(entry.originNodeId().value(), 1);
-            SortedMap<String, String> attributes = entry.attributes().asMap();
+            SortedMap<String, String> attributes = written.asMap();
             number(attributes.size(), 1);
             attributes.forEach((key, value) -> {
                 text(key, 1);

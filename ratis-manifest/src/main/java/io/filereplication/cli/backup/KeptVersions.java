@@ -1,6 +1,9 @@
 package io.filereplication.cli.backup;
 
 import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.Sha256;
+import io.filereplication.cli.change.ChangeStep;
 import io.filereplication.cli.session.Spool;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.control.CommandFailure;
@@ -10,48 +13,144 @@ import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import java.io.IOException;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Receives the deleted and replaced versions that a node keeps, and passes them on one path at a time. Not thread-safe.
+ * Receives a node's records of removals and the versions that it keeps, joins them, and passes them on one path at a
+ * time. Not thread-safe.
  */
-final class KeptVersions implements ControlClient.Replies<IOException> {
+final class KeptVersions implements ControlClient.Replies<IOException>, AutoCloseable {
+    private static final Spool.Codec<Recorded, DeletedFileProto> CODEC = new Spool.Codec<>(
+            DeletedFileProto.parser(),
+            Recorded::message,
+            Recorded::new,
+            record -> 600 + 3L * record.message.getSerializedSize());
+
+    /** The evidence of a version. */
+    enum Source {
+        /** The version is kept, but is older than the records. */
+        TRASH,
+        /** The version is recorded, but its bytes are not kept. */
+        RECORD,
+        BOTH
+    }
+
     /**
      * An earlier version of a path.
      *
      * @param at when it lost the path
      * @param present the registered entry of the path, or null
+     * @param isReplaced true if a record says that the path got another content at that time
      */
-    record Version(FileEntry entry, Instant at, @Nullable FileEntry present) {}
+    record Version(FileEntry entry, Instant at, @Nullable FileEntry present, Source source, boolean isReplaced) {
+        private Version(DeletedFileProto file, Source source) {
+            this(
+                    ManifestCodec.entry(file.getEntry()),
+                    Instant.ofEpochMilli(file.getAtMillis()),
+                    file.hasPresent() ? ManifestCodec.entry(file.getPresent()) : null,
+                    source,
+                    file.getIsReplaced());
+        }
+
+        boolean isKept() {
+            return source != Source.RECORD;
+        }
+
+        /** Joins this record with the kept file of its content. A replayed record has the time of the replay. */
+        private Version with(Version kept) {
+            boolean isReplayed = kept.entry.contentLsn().equals(entry.contentLsn()) && kept.at.isBefore(at);
+            return new Version(kept.entry, isReplayed ? kept.at : at, kept.present, Source.BOTH, isReplaced);
+        }
+    }
+
+    private record Recorded(FilePath path, DeletedFileProto message) {
+        Recorded(DeletedFileProto message) {
+            this(ChangeStep.path(message.getEntry().getPath()), message);
+        }
+    }
 
     private final Spool.Sink<List<Version>> each;
-    private final List<Version> ofPath = new ArrayList<>();
+    private final Spool<Recorded> records = Spool.sorted(CODEC, Comparator.comparing(Recorded::path));
+    private Spool.@Nullable Cursor<Recorded> sorted;
+    private @Nullable Recorded next;
+    private final List<Version> kept = new ArrayList<>();
 
-    /** {@code each} receives the versions of one path, the oldest first. There is at least one. */
+    /**
+     * {@code each} receives at least one version of one path. Those without a record come first, in the order of their
+     * times. The others follow in log order, once for each time that the path has lost their content.
+     */
     KeptVersions(Spool.Sink<List<Version>> each) {
         this.each = each;
     }
 
+    /** Returns the last version of each content, in the same order. */
+    static List<Version> distinct(List<Version> ofPath) {
+        Map<Sha256, Version> last = new LinkedHashMap<>();
+        for (Version version : ofPath) {
+            last.remove(version.entry.sha256());
+            last.put(version.entry.sha256(), version);
+        }
+        return List.copyOf(last.values());
+    }
+
     @Override
     public void accept(ReplyProto reply) throws CommandFailure, IOException {
+        for (DeletedFileProto record : reply.getDeleted().getRecordedList()) {
+            records.add(new Recorded(record));
+        }
         for (DeletedFileProto file : reply.getDeleted().getFilesList()) {
-            FileEntry entry = ManifestCodec.entry(file.getEntry());
-            if (!ofPath.isEmpty() && !ofPath.get(0).entry().path().equals(entry.path())) {
-                end();
+            Version version = new Version(file, Source.TRASH);
+            if (kept.isEmpty() || !kept.get(0).entry.path().equals(version.entry.path())) {
+                passBefore(version.entry.path());
             }
-            ofPath.add(new Version(
-                    entry,
-                    Instant.ofEpochMilli(file.getAtMillis()),
-                    file.hasPresent() ? ManifestCodec.entry(file.getPresent()) : null));
+            kept.add(version);
         }
     }
 
-    /** Passes on the last path. */
+    /** Passes on the remaining paths. */
     void end() throws CommandFailure, IOException {
-        if (!ofPath.isEmpty()) {
-            each.accept(List.copyOf(ofPath));
-            ofPath.clear();
+        passBefore(null);
+    }
+
+    private void passBefore(@Nullable FilePath limit) throws CommandFailure, IOException {
+        if (sorted == null) {
+            sorted = records.read();
+            next = sorted.next();
         }
+        if (!kept.isEmpty()) {
+            pass(kept.get(0).entry.path(), sorted);
+        }
+        while (next != null && (limit == null || next.path.compareTo(limit) < 0)) {
+            pass(next.path, sorted);
+        }
+    }
+
+    private void pass(FilePath path, Spool.Cursor<Recorded> rest) throws CommandFailure, IOException {
+        Map<Sha256, Version> byContent = new HashMap<>();
+        kept.forEach(version -> byContent.put(version.entry.sha256(), version));
+        Set<Sha256> recordedContents = new HashSet<>();
+        List<Version> recorded = new ArrayList<>();
+        for (; next != null && next.path.equals(path); next = rest.next()) {
+            Version record = new Version(next.message, Source.RECORD);
+            Version file = byContent.get(record.entry.sha256());
+            recorded.add(file == null ? record : record.with(file));
+            recordedContents.add(record.entry.sha256());
+        }
+        Stream<Version> older = kept.stream().filter(version -> !recordedContents.contains(version.entry.sha256()));
+        each.accept(Stream.concat(older, recorded.stream()).toList());
+        kept.clear();
+    }
+
+    @Override
+    public void close() throws IOException {
+        records.close();
     }
 }

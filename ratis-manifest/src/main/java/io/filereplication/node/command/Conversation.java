@@ -26,6 +26,7 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.channels.SocketChannel;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
@@ -184,15 +185,19 @@ final class Conversation {
             DeletedFilesProto.Builder reply = DeletedFilesProto.newBuilder();
             while (each.hasNext() && reply.getFilesCount() < ENTRIES_AT_ONCE) {
                 DeletedFile file = each.next();
-                DeletedFileProto.Builder message = DeletedFileProto.newBuilder()
-                        .setEntry(ManifestCodec.message(file.entry()))
-                        .setAtMillis(file.at().toEpochMilli());
-                FileEntry present = registered.apply(file.entry().path());
-                reply.addFiles(present == null ? message : message.setPresent(ManifestCodec.message(present)));
+                reply.addFiles(message(
+                        file.entry(), file.at(), registered.apply(file.entry().path())));
             }
             reply(ReplyProto.newBuilder().setDeleted(reply).build());
         }
         return endListing(files);
+    }
+
+    static DeletedFileProto.Builder message(FileEntry entry, Instant removedAt, @Nullable FileEntry present) {
+        DeletedFileProto.Builder message = DeletedFileProto.newBuilder()
+                .setEntry(ManifestCodec.message(entry))
+                .setAtMillis(removedAt.toEpochMilli());
+        return present == null ? message : message.setPresent(ManifestCodec.message(present));
     }
 
     /** Closes a listing of the trash. If it has passed a damaged list, sends a notice and returns {@code NOT_FOUND}. */

@@ -78,7 +78,9 @@ record RequestDispatcher(ReplicatedGroup group, String groupName, Path storageRo
                     new MembershipRequest(group, conversation).add(request.getAddListener(), RaftPeerRole.LISTENER);
                 case REMOVE_MEMBER -> new MembershipRequest(group, conversation).remove(request.getRemoveMember());
                 case VIEW -> new ViewRequest(group).execute(request.getView(), conversation);
-                case DELETED -> deleted(request.getDeleted().getPrefix());
+                case DELETED ->
+                    new RestoreRequests(group, conversation)
+                            .deleted(request.getDeleted().getPrefix());
                 case ENABLE_FORMAT ->
                     Conversation.done(ExitCode.OK, Map.of("format", (long) group.enableNewestFormat()));
                 case COMMAND_NOT_SET -> throw ExitCode.USAGE.because("The request has no command");
@@ -110,11 +112,6 @@ record RequestDispatcher(ReplicatedGroup group, String groupName, Path storageRo
             conversation.entries(group.manifest().page(request.getPrefix(), after, request.getLimit()));
         }
         return Conversation.DONE;
-    }
-
-    private DoneProto deleted(String prefix) throws IOException {
-        ExitCode code = conversation.deleted(group.localFiles().streamDeleted(prefix), group.manifest()::get);
-        return Conversation.done(code, Map.of());
     }
 
     private DoneProto emptyTrash(String path) throws IOException, InterruptedException {

@@ -3,16 +3,24 @@ package io.filereplication.node.command;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.Verified;
+import io.filereplication.StorageException;
 import io.filereplication.client.PendingRemovals;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.proto.ControlProtocol.DeletedFilesProto;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.PathsProto;
+import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
 import io.filereplication.plugin.ReplicatedGroup;
+import io.filereplication.undo.AppliedChange.Cause;
+import io.filereplication.undo.AppliedChange.Removal;
+import io.filereplication.undo.RemovalRecords;
 import java.io.IOException;
+import java.time.Instant;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.UUID;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
@@ -50,9 +58,70 @@ record RestoreRequests(ReplicatedGroup group, Conversation conversation) {
             awaitRemovals(request.getRestoredList());
             prefix = commonPrefix(request.getRestoredList());
         }
+        sendRecords(prefix, request);
         ExitCode code = conversation.deleted(group.localFiles().streamVersions(prefix), group.manifest()::get);
         // Without this total, the command line of 1.3.0 would join removals that are close in time.
         return Conversation.done(code, Map.of("one_time_per_removal", 1L));
+    }
+
+    DoneProto deleted(String prefix) throws CommandFailure, IOException {
+        sendRecords(prefix, VersionsProto.getDefaultInstance());
+        ExitCode code = conversation.deleted(group.localFiles().streamDeleted(prefix), group.manifest()::get);
+        return Conversation.done(code, Map.of());
+    }
+
+    /** The command sorts the records by path, because they may not fit into the heap. */
+    private void sendRecords(String prefix, VersionsProto request) throws CommandFailure, IOException {
+        DeletedFilesProto.Builder page = DeletedFilesProto.newBuilder();
+        RemovalRecords.Visitor sender = (removal, at) -> {
+            // Only --as-of misses the old path of a move.
+            if (removal.entry().path().startsWith(prefix)
+                    && (removal.cause() != Cause.MOVED || request.hasAsOfMillis())) {
+                add(removal, at, page);
+            }
+        };
+        try {
+            if (request.hasAsOfMillis()) {
+                sendAsOf(request, sender);
+            } else {
+                group.removalRecords().forEach(sender);
+            }
+        } catch (StorageException e) {
+            throw ExitCode.NOT_FOUND.because(
+                    "This node has given up its records of removals: " + e.getMessage()
+                            + ". Nothing was done: use another member, or run the command again without --as-of",
+                    e);
+        }
+        send(page);
+    }
+
+    private void sendAsOf(VersionsProto request, RemovalRecords.Visitor sender)
+            throws CommandFailure, StorageException, IOException {
+        Instant time = Instant.ofEpochMilli(request.getAsOfMillis());
+        Instant until = request.hasUntilMillis() ? Instant.ofEpochMilli(request.getUntilMillis()) : null;
+        Optional<String> doubt = group.removalRecords().forEachAsOf(time, until, sender);
+        if (doubt.isPresent()) {
+            throw ExitCode.NOT_FOUND.because(
+                    "This node cannot tell which versions the files had at " + time + ", because " + doubt.get()
+                            + ". Nothing was done: use another member, or choose removals from 'fr restore --list' with --removed-from");
+        }
+    }
+
+    /** Omits a removal whose content is registered again, like the listing of the kept versions. */
+    private void add(Removal removal, Instant at, DeletedFilesProto.Builder page) throws IOException {
+        FileEntry present = group.manifest().get(removal.entry().path());
+        if (present == null || !present.hasContentOf(removal.entry())) {
+            page.addRecorded(Conversation.message(removal.entry(), at, present)
+                    .setIsReplaced(removal.cause() == Cause.REPLACED));
+        }
+        if (page.getRecordedCount() == Conversation.ENTRIES_AT_ONCE) {
+            send(page);
+        }
+    }
+
+    private void send(DeletedFilesProto.Builder page) throws IOException {
+        conversation.reply(ReplyProto.newBuilder().setDeleted(page).build());
+        page.clear();
     }
 
     /**

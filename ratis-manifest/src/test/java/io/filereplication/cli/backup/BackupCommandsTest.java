@@ -317,11 +317,11 @@ class BackupCommandsTest {
         assertThat(fr("restore", "job/", "job/deleted", "--replace", asOf)
                         .succeeds()
                         .err())
-                .contains("of 5 files stays");
+                .contains("nothing to restore");
         assertThat(fr("ls", "job/", "--json").out()).isEqualTo(entries);
 
         put("job/new", "later");
-        fails(fr("restore", "job/new", "--replace", asOf), ExitCode.NOT_FOUND, "nothing to restore for job/new");
+        assertThat(fr("restore", "job/new", "--replace", asOf).succeeds().out()).isEmpty();
     }
 
     @Test
@@ -413,7 +413,8 @@ class BackupCommandsTest {
                 .isEmpty();
         fails(fr("restore", "versions/a"), ExitCode.REFUSED, "add --replace");
 
-        fr("restore", "versions/a", "--replace").succeeds();
+        fails(fr("restore", "versions/a", "--replace"), ExitCode.USAGE, "has had 2 other versions");
+        fr("restore", "versions/a", "--replace", "--since", "1h").succeeds();
         assertThat(get("versions/a")).isEqualTo("second");
         fr("restore", "versions/a", "--replace", "--from-version", first).succeeds();
         assertThat(get("versions/a")).isEqualTo("first");

@@ -1,0 +1,31 @@
+package io.filereplication.undo;
+
+import io.filereplication.FileEntry;
+import java.time.Instant;
+import java.util.List;
+
+/**
+ * The record of one change. The change was committed between the two times of this node's clock, which are equal if the
+ * node was current. A step of the clock is recorded as a change without an index, between the times of the step.
+ *
+ * @param atMillis when this node applied the change
+ */
+public record AppliedChange(long index, long earliestMillis, long atMillis, List<Removal> removals) {
+    static final long CLOCK_STEP = -1;
+
+    /** Why an entry has lost its path. */
+    public enum Cause {
+        DELETED,
+        REPLACED,
+        MOVED
+    }
+
+    /** An entry that the change has removed. A stored entry has no attributes. */
+    public record Removal(FileEntry entry, Cause cause) {}
+
+    /** Returns true if this node cannot tell on which side of {@code time} the change lies. */
+    boolean spans(Instant time) {
+        long millis = time.toEpochMilli();
+        return earliestMillis < millis && millis <= atMillis;
+    }
+}
