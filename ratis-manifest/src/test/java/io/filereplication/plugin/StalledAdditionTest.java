@@ -145,7 +145,7 @@ class StalledAdditionTest {
 
     /** The manifest has 4,800 empty files with a kilobyte of attributes each. */
     private FileReplicationNode startLeaderWithPurgedLog() throws Exception {
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = EmbeddedMember.withoutTls();
         RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, 10);
         RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("1KB"));
         RaftServerConfigKeys.Log.setPurgePreservationLogNum(properties, 1);
