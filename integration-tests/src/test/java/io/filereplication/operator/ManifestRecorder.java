@@ -56,6 +56,12 @@ final class ManifestRecorder implements ManifestListener {
         sample(at.index());
     }
 
+    /** Two S3 endpoints can put the same marker at once, and the second put renews it. */
+    @Override
+    public void attributesChanged(FileEntry entry) {
+        changed(entry.lsn(), List.of(entry), List.of());
+    }
+
     @Override
     public void replaced() {
         sample(manifest.get().appliedIndex());
