@@ -134,7 +134,7 @@ public final class NameList {
         if (text.indexOf('\uFFFD') >= 0 && !isUtf8()) {
             invalid.accept(text);
         } else if (!text.isEmpty()) {
-            names.accept(hasLines ? Utf8.unlisted(text) : text);
+            names.accept(Utf8.unlisted(text));
         }
         length = 0;
         number++;

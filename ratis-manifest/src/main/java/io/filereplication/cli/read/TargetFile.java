@@ -25,7 +25,8 @@ import java.util.regex.Pattern;
 
 /**
  * A local file that {@code get} writes under a temporary name, and that gets its own name only when it is complete and
- * durable. It inherits the mode of the file that it replaces, and is deleted if a signal ends the command before.
+ * durable. It inherits the mode of the file that its name led to, also through a link. It is deleted if a signal ends
+ * the command before.
  */
 final class TargetFile implements AutoCloseable {
     private static final Pattern PARTIAL = Pattern.compile("\\.fr-(\\d{1,18})-[0-9a-f-]{36}\\.partial");
@@ -48,7 +49,7 @@ final class TargetFile implements AutoCloseable {
         // A random name, because the target's name may already have the maximum length.
         this.partial =
                 target.resolveSibling(".fr-" + ProcessHandle.current().pid() + "-" + UUID.randomUUID() + ".partial");
-        if (Files.isRegularFile(target, LinkOption.NOFOLLOW_LINKS)) {
+        if (Files.isRegularFile(target)) {
             this.channel = create(partial, PosixFilePermissions.asFileAttribute(Set.of(OWNER_READ, OWNER_WRITE)));
             inheritAccess();
         } else {
@@ -79,7 +80,7 @@ final class TargetFile implements AutoCloseable {
     private void inheritAccess() {
         var view = Files.getFileAttributeView(partial, PosixFileAttributeView.class, LinkOption.NOFOLLOW_LINKS);
         try {
-            var replaced = Files.readAttributes(target, PosixFileAttributes.class, LinkOption.NOFOLLOW_LINKS);
+            var replaced = Files.readAttributes(target, PosixFileAttributes.class);
             try {
                 view.setGroup(replaced.group());
                 view.setOwner(replaced.owner());

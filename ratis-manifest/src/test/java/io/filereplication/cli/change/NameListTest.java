@@ -38,6 +38,12 @@ class NameListTest {
         assertThat(names("a\nb\0c\0")).containsExactly("a\nb", "c");
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"\n", "\0"})
+    void aListedPathLosesItsEscapesWithEitherSeparator(String separator) throws Exception {
+        assertThat(names("a\\u202eb" + separator)).containsExactly("a\u202eb");
+    }
+
     private static String warnings(String list) throws Exception {
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         InputStream in = new ByteArrayInputStream(list.getBytes(StandardCharsets.UTF_8));
