@@ -47,10 +47,9 @@ final class BucketDomains {
         return name.matches() ? name.group(1).toLowerCase(Locale.ROOT) : "";
     }
 
-    /** Returns true if the result of {@link #resolve} can depend on the buckets that exist. */
+    /** Returns true if the bucket that {@link #resolve} finds can depend on the buckets that exist. */
     boolean dependsOnBuckets(Request request) {
-        String host = nameOf(request.header("host"));
-        return host.endsWith(LOCALHOST) || (domains.isEmpty() && host.contains("."));
+        return nameOf(request.header("host")).endsWith(LOCALHOST);
     }
 
     /** Returns {@code request} with its bucket at the beginning of the path. */
@@ -88,16 +87,22 @@ final class BucketDomains {
 
     /** Rejects a request whose host name means another bucket than its path, or would do so afterwards. */
     private Request inPathStyle(Request request, String host, Predicate<String> isBucket) throws S3Exception {
-        String bucket = domains.isEmpty() ? leadingBucket(host, isBucket) : null;
-        if (bucket != null && !bucket.equals(request.bucket())) {
-            throw ambiguous(host, bucket);
-        }
+        requireUnambiguous(request, isBucket);
         if (host.startsWith(request.bucket() + ".")
                 && Operation.of(request) == Operation.CREATE_BUCKET
                 && !isBucket.test(request.bucket())) {
             throw ambiguous(host, request.bucket());
         }
         return request;
+    }
+
+    /** While there are no domains, rejects a request whose host name begins with another bucket than its path. */
+    void requireUnambiguous(Request request, Predicate<String> isBucket) throws S3Exception {
+        String host = domains.isEmpty() ? nameOf(request.header("host")) : "";
+        String bucket = leadingBucket(host, isBucket);
+        if (bucket != null && !bucket.equals(request.bucket())) {
+            throw ambiguous(host, bucket);
+        }
     }
 
     private static S3Exception ambiguous(String host, String bucket) {

@@ -34,13 +34,13 @@ final class OperationDispatcher {
         void requireAllowed() throws S3Exception;
     }
 
-    OperationDispatcher(FileReplication files, Workers workers, InstantSource clock) {
+    OperationDispatcher(FileReplication files, BucketDomains hosts, Workers workers, InstantSource clock) {
         this.files = files;
         this.workers = workers;
         this.namespace = new Namespace(files, workers, clock);
         this.buckets = new Buckets(files, namespace);
         this.reads = new ObjectReads(files, namespace, workers, clock);
-        this.writes = new ObjectWrites(files, namespace, reads, workers, clock);
+        this.writes = new ObjectWrites(files, namespace, hosts, reads, workers, clock);
         this.cleaner = new UploadCleaner(files, workers, clock);
         this.uploads = new Uploads(files, namespace, reads, cleaner, workers, clock, new ConcurrentHashMap<>());
     }

@@ -74,7 +74,7 @@ public final class S3Endpoint implements AutoCloseable {
         String name = "s3-" + settings.address.getPort();
         Workers workers = new Workers(name);
         shared = new EndpointParts(
-                new OperationDispatcher(settings.files, workers, settings.clock),
+                new OperationDispatcher(settings.files, settings.hosts, workers, settings.clock),
                 keys,
                 settings.hosts,
                 new ConnectionLimit(settings.limits.connections()),

@@ -374,6 +374,7 @@ class RequestFormsTest extends WithEndpoint {
                         .send()
                         .status())
                 .isEqualTo(400);
+        assertThat(send("GET", "/logs/today").body()).isEqualTo("of logs");
     }
 
     @ParameterizedTest
