@@ -73,8 +73,8 @@ public final class PendingView implements AutoCloseable {
     }
 
     /** Gives a directory that the caller has just created for its views the access of the storage root. */
-    public void copyRootAccess(Path directory) throws StorageException {
-        files.copyRootAccess(directory, Set.of(""));
+    public void copyRootAccess(Path directory) {
+        files.copyRootAccess(directory);
     }
 
     /**
@@ -109,7 +109,8 @@ public final class PendingView implements AutoCloseable {
         if (directory != null) {
             Set<String> created = new HashSet<>();
             if (copiesRootAccess) {
-                files.copyRootAccess(directory, created);
+                var unused = files.link(List.of(), directory, created); // creates the empty directory
+                files.copyRootAccess(directory);
             }
             if (!link(now.view().files(), directory, created)) {
                 close();

@@ -77,7 +77,7 @@ final class PrivateViews {
         boolean isNew = !Files.isDirectory(parent);
         createWithParents(parent, creator);
         if (isNew && files != null) {
-            files.copyRootAccess(parent, Set.of(""));
+            files.copyRootAccess(parent);
         }
         deleteLeftovers(parent, warnings);
         Path directory = parent.resolve(FOLLOWED + UUID.randomUUID());

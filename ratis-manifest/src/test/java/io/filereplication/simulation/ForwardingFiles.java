@@ -203,8 +203,8 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public void copyRootAccess(Path directory, Set<String> created) throws StorageException {
-        files.copyRootAccess(directory, created);
+    public void copyRootAccess(Path directory) {
+        files.copyRootAccess(directory);
     }
 
     @Override

@@ -160,11 +160,9 @@ public interface Disk extends AutoCloseable {
 
     /**
      * Gives a directory of views the group and the access bits of the root, so that it admits the same users. Does
-     * nothing on a disk without permissions.
-     *
-     * @param created as in {@link #show}, which creates the directory first if this set is empty
+     * nothing on a disk without permissions, and only warns if it fails.
      */
-    default void copyRootAccess(Path directory, Set<String> created) throws StorageException {}
+    default void copyRootAccess(Path directory) {}
 
     /**
      * Resolves the symbolic links above a link or a view outside the root. Hold no lock meanwhile, because the path may

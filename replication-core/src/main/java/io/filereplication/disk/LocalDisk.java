@@ -458,10 +458,7 @@ public final class LocalDisk implements Disk {
     }
 
     @Override
-    public void copyRootAccess(Path directory, Set<String> created) throws StorageException {
-        if (created.isEmpty()) {
-            show(Map.of(), directory, created);
-        }
+    public void copyRootAccess(Path directory) {
         try {
             ReadAccess.copy(root, directory);
         } catch (IOException e) {

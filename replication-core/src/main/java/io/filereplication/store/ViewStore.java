@@ -30,7 +30,7 @@ public interface ViewStore extends StoreQueries {
     Optional<FileEntry> link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException;
 
     /** See {@link Disk#copyRootAccess}. Call this before the directory gets a link. */
-    void copyRootAccess(Path directory, Set<String> created) throws StorageException;
+    void copyRootAccess(Path directory);
 
     /**
      * Creates the hard link {@code target} to a verified copy of this content, whether it is published, kept or in the

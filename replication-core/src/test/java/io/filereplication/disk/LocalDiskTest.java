@@ -254,7 +254,7 @@ final class LocalDiskTest extends DiskContract {
         try (Disk disk = disk()) {
             Files.setAttribute(Modes.set(root(), "rwxr-x---"), "unix:gid", 65_534);
 
-            disk.copyRootAccess(view, new HashSet<>());
+            disk.copyRootAccess(Files.createDirectory(view));
         }
 
         assertThat(Files.getAttribute(view, "unix:gid")).isEqualTo(65_534);
