@@ -7,6 +7,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FollowedViews;
 import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -29,9 +30,9 @@ final class OneWriter {
     /** Takes the token, and then fills the empty directory {@code work} with the last checkpoint. */
     OneWriter(FileReplication files, FollowedViews views, String address, Path work) throws Exception {
         this.files = files;
-        String claim = UUID.randomUUID().toString(); // so that no two tokens are equal
+        byte[] claim = UUID.randomUUID().toString().getBytes(StandardCharsets.UTF_8); // no two tokens are equal
         try (FileChange change = files.change()) {
-            change.write(TOKEN, Attributes.of(Map.of("address", address, "claim", claim)), out -> {});
+            change.write(TOKEN, Attributes.of(Map.of("address", address)), out -> out.write(claim));
             token = change.commit().get(0);
         }
         try (FollowedViews.Lease lease = views.acquireCurrent(Duration.ofMinutes(1))) {
