@@ -355,7 +355,7 @@ final class GroupParts implements AutoCloseable {
     /** Subscribes the parts to the events of the parts that were created before them. */
     private void subscribe() {
         // The records come first, so that the trash never has an earlier time for a removal.
-        removals.subscribe(this::onUnrecordedClaims);
+        removals.subscribe(kind() == GroupKind.INSIDE, this::onUnrecordedClaims);
         files.subscribe(this::onUnrecordedClaims);
         var unusedOpening = raft.writer.opened().thenRun(removals::opened);
         // A leader acknowledges its entries to nobody, so only applying them reports their arrival.

@@ -43,7 +43,7 @@ final class AsOf {
                     : "it was not current between " + span;
         } else if (at.isBefore(time)) {
             index = Math.max(index, change.index());
-        } else if (until == null || !at.isAfter(until)) {
+        } else {
             for (Removal removal : change.removals()) {
                 if (removal.entry().contentLsn().index() <= index) {
                     visitor.accept(removal, at);

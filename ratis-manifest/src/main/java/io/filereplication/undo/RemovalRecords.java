@@ -75,7 +75,7 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
     /** The value of {@link #start} to which the files belong. */
     private @Nullable Position storedStart;
 
-    private boolean isClosed;
+    private volatile boolean isClosed;
 
     // Guarded by this object.
     private final Deque<Queued> queue = new ArrayDeque<>();
@@ -171,14 +171,18 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
     /**
      * Call this once, before the manifest applies entries.
      *
+     * @param isSnapshotOnApplyThread true if a snapshot must not wait for the records. A crash between the two then
+     *     leaves a gap, which the next start notices
      * @param onUnrecorded called before a snapshot that would cover entries after {@link #close}. May throw to prevent
      *     the snapshot
      */
-    public void subscribe(Runnable onUnrecorded) {
+    public void subscribe(boolean isSnapshotOnApplyThread, Runnable onUnrecorded) {
         manifest.addListener(this);
         manifest.beforeLoads(lastEntryIndex -> skipped(manifest.appliedIndex(), lastEntryIndex));
         manifest.beforeSnapshots(() -> {
-            if (!write(true)) {
+            if (isSnapshotOnApplyThread && !isClosed) {
+                worker.executeSoon(() -> write(true));
+            } else if (!write(true)) {
                 onUnrecorded.run();
             }
         });
@@ -434,9 +438,9 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
     }
 
     /**
-     * Passes on each entry that was registered just before {@code time}, and removed by {@code until}. So a path has at
-     * most one.
+     * Passes on each entry that was registered just before {@code time}, and removed since. So a path has at most one.
      *
+     * @param until a time with which the caller compares the removals, so that it must not be in doubt either
      * @return the reason why this node cannot tell these entries, which voids those that the visitor has got
      */
     public Optional<String> forEachAsOf(Instant time, @Nullable Instant until, Visitor visitor)

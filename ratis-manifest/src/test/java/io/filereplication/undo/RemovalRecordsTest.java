@@ -55,6 +55,7 @@ class RemovalRecordsTest {
         byte[] snapshot = new byte[0];
         RemovalRecords.Limits limits = new RemovalRecords.Limits(Duration.ofDays(1), 0);
         boolean isTrusted = true;
+        boolean isSnapshotOnApplyThread;
         boolean isUp;
         boolean isConnected = true;
         long trueMillis;
@@ -97,7 +98,7 @@ class RemovalRecordsTest {
             manifest = new Manifest(GROUP);
             scheduler = new ManualScheduler();
             records = newRecords();
-            records.subscribe(() -> {
+            records.subscribe(isSnapshotOnApplyThread, () -> {
                 throw new CancellationException();
             });
             if (snapshot.length > 0) {
@@ -439,13 +440,11 @@ class RemovalRecordsTest {
     }
 
     @Test
-    void aPathThatFirstChangedAfterTheUpperBoundIsNotSelected() throws Exception {
+    void anUpperBoundIsInDoubtWhileTheMemberWasDown() throws Exception {
         world.put("early", "good");
-        world.put("late", "good");
         Instant time = world.moment();
         Instant until = world.clock();
         world.put("early", "wrong");
-        world.put("late", "intended");
         world.stop();
         world.put("early", "missed");
         Instant down = world.moment();
@@ -522,6 +521,27 @@ class RemovalRecordsTest {
         world.put("a", "1");
 
         assertThatThrownBy(world::takeSnapshot).isInstanceOf(CancellationException.class);
+    }
+
+    @Test
+    void aSnapshotOnTheApplyThreadLeavesTheDiskToTheWorker() throws Exception {
+        world.stop();
+        world.isSnapshotOnApplyThread = true;
+        world.start();
+        world.put("a", "1");
+        Instant time = world.moment();
+        world.put("a", "2");
+        List<String> steps = new ArrayList<>();
+        world.disk.failWhen(StorageException.Kind.NO_ROOM, step -> !steps.add(step));
+
+        world.takeSnapshot();
+        assertThat(steps).isEmpty();
+
+        world.scheduler.runReady();
+        world.crash(world.disk.losePower());
+        world.start();
+        assertThat(world.doubt(time)).isEmpty();
+        assertThat(world.removals()).containsExactly("a REPLACED");
     }
 
     @Test
