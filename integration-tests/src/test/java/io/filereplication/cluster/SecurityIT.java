@@ -68,10 +68,6 @@ class SecurityIT {
         cluster.assertConverged(expected);
     }
 
-    /**
-     * Only Raft's port requires a client certificate. At the data stream port, clients need the secret. See
-     * SECURITY.md.
-     */
     @Test
     @Tag("long")
     void whoHasNotTheRightCertificateIsRefusedAtRaftsPortAndGetsNoFile() throws Exception {
@@ -125,13 +121,9 @@ class SecurityIT {
         cluster.assertConverged(expected);
     }
 
-    /**
-     * With mutual TLS, the data stream port encrypts everything, and the server shows its certificate. Ratis does not
-     * ask the client for a certificate there, so the secret authenticates the client.
-     */
     @Test
-    void atTheDataStreamPortTheServerNeedsItsCertificateAndTheClientTheSecret() throws Exception {
-        TestCertificates certificates = new TestCertificates("n1", "n2", "n3");
+    void atTheDataStreamPortBothSidesNeedACertificateAndTheClientTheSecret() throws Exception {
+        TestCertificates certificates = new TestCertificates("n1", "n2", "n3", STRANGER);
         for (int i = 1; i <= 3; i++) {
             String name = "n" + i;
             cluster.customize(i, node -> node.setParameters(certificates.mutualTls(name)));
@@ -142,7 +134,14 @@ class SecurityIT {
         ClusterSecrets wrong = ClusterSecrets.of("test", new byte[32]);
         ClusterSecrets right = TestCluster.secrets();
 
-        Parameters encrypted = certificates.streamClientWithoutCertificate(true);
+        for (Parameters outsider :
+                List.of(certificates.streamClientWithoutCertificate(true), certificates.mutualTls(STRANGER))) {
+            // The workaround begins with the first poll of a running group.
+            await().atMost(TestCluster.TIMEOUT)
+                    .untilAsserted(() ->
+                            assertThatThrownBy(() -> sayHello(outsider, right)).isInstanceOf(FetchException.class));
+        }
+        Parameters encrypted = certificates.mutualTls("n3");
         assertThatThrownBy(() -> sayHello(encrypted, wrong))
                 .isInstanceOfSatisfying(
                         WireException.class, e -> assertThat(e.kind()).isEqualTo(WireException.Kind.SESSION_REJECTED));

@@ -88,8 +88,8 @@ public final class PrivateAccess {
             field("grpc.client.GrpcClientProtocolClient", "clientChannel", ManagedChannel.class),
             field("grpc.client.GrpcClientProtocolClient", "adminChannel", ManagedChannel.class));
 
-    static final PrivateAccess ACCEPT_LOG = new PrivateAccess(
-            "Ratis logs each probe of its data port",
+    static final PrivateAccess DATA_PORT = new PrivateAccess(
+            "Ratis logs each probe of its data port, and does not ask for your own client certificates there",
             "set the levels of LoggingHandler and DataStreamManagement to WARN",
             field("netty.server.NettyServerStreamRpc", "channelFuture", Future.class));
 
@@ -234,7 +234,7 @@ public final class PrivateAccess {
             COMMIT_NOTICE,
             QUORUM_LIMITS,
             CLIENT_CHANNEL,
-            ACCEPT_LOG,
+            DATA_PORT,
             PENDING_WRITES,
             CLIENT_BYTES,
             PEER_CHANNEL,

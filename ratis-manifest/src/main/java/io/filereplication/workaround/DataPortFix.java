@@ -1,5 +1,8 @@
 package io.filereplication.workaround;
 
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelFuture;
@@ -7,38 +10,60 @@ import org.apache.ratis.thirdparty.io.netty.channel.ChannelHandlerContext;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelInboundHandlerAdapter;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelPipeline;
 import org.apache.ratis.thirdparty.io.netty.handler.logging.LoggingHandler;
+import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslHandler;
 
 /**
- * Hides the probes of its data port from Ratis 3.3.0. Ratis logs the start and the end of each connection at INFO, and
- * keeps a timer task for ten minutes after the end.
+ * Corrects how Ratis 3.3.0 accepts the connections of its data port.
+ *
+ * <ul>
+ *   <li>Ratis never asks for a client's certificate there, even if the port's {@code TlsConf} is mutual.
+ *   <li>Ratis logs the start and the end of each probe at INFO, and keeps a timer task for ten minutes after the end.
+ * </ul>
  */
-public final class AcceptLogFix {
-    private AcceptLogFix() {}
+public final class DataPortFix {
+    private DataPortFix() {}
 
     /**
      * Replaces Netty's logger on the listening socket, which all groups of the server share. Idempotent. Never blocks.
      */
-    public static synchronized void apply(RaftServer.Division division) {
-        PrivateAccess.ACCEPT_LOG.use(division, ratis -> {
+    public static synchronized void apply(RaftServer.Division division, Parameters parameters) {
+        TlsConf tls = NettyConfigKeys.DataStream.Server.tlsConf(parameters);
+        PrivateAccess.DATA_PORT.use(division, ratis -> {
             var bound = (ChannelFuture) ratis.call(division.getRaftServer().getDataStreamServerRpc(), "channelFuture");
             ChannelPipeline handlers = bound.channel().pipeline();
             if (handlers.get(LoggingHandler.class) != null) {
-                handlers.replace(LoggingHandler.class, "hide-probes", new Acceptor());
+                handlers.replace(LoggingHandler.class, "acceptor", new Acceptor(tls != null && tls.isMutualTls()));
             }
         });
     }
 
     private static final class Acceptor extends ChannelInboundHandlerAdapter {
+        private final boolean isMutual;
+
+        Acceptor(boolean isMutual) {
+            this.isMutual = isMutual;
+        }
+
         @Override
         public void channelRead(ChannelHandlerContext context, Object connection) {
-            ((Channel) connection).pipeline().addFirst(new UntilFirstByte());
+            ((Channel) connection).pipeline().addFirst(new UntilFirstByte(isMutual));
             context.fireChannelRead(connection);
         }
     }
 
     private static final class UntilFirstByte extends ChannelInboundHandlerAdapter {
+        private final boolean isMutual;
+
+        UntilFirstByte(boolean isMutual) {
+            this.isMutual = isMutual;
+        }
+
         @Override
         public void channelRead(ChannelHandlerContext context, Object bytes) {
+            SslHandler tls = context.pipeline().get(SslHandler.class);
+            if (isMutual && tls != null) {
+                tls.engine().setNeedClientAuth(true); // these bytes begin the handshake
+            }
             context.fireChannelRead(bytes);
             context.pipeline().remove(this);
         }
