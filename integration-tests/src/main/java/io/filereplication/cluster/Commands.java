@@ -336,7 +336,10 @@ public final class Commands implements AutoCloseable {
             try {
                 int ended = code.get(200, TimeUnit.MILLISECONDS);
                 cluster.assertNobodyDied();
-                return new Result(command, ended, Files.readString(out), Files.readString(err));
+                String messages = Files.readString(err);
+                // On a busy machine, any read can take long enough for this notice.
+                String withoutNotice = messages.replaceFirst("\\AWaiting until this node is current.*\n", "");
+                return new Result(command, ended, Files.readString(out), ended == 0 ? withoutNotice : messages);
             } catch (TimeoutException e) {
                 cluster.assertNobodyDied();
             } catch (ExecutionException e) {

@@ -28,7 +28,10 @@ public record Said(int code, String out, String err) {
                 new PrintStream(err, true, StandardCharsets.UTF_8),
                 isTerminal);
         int code = Main.run(streams, arguments.toArray(String[]::new));
-        return new Said(code, out.toString(StandardCharsets.UTF_8), err.toString(StandardCharsets.UTF_8));
+        String messages = err.toString(StandardCharsets.UTF_8);
+        // On a busy machine, any read can take long enough for this notice.
+        String withoutNotice = messages.replaceFirst("\\AWaiting until this node is current.*\n", "");
+        return new Said(code, out.toString(StandardCharsets.UTF_8), code == 0 ? withoutNotice : messages);
     }
 
     public Said succeeds() {
