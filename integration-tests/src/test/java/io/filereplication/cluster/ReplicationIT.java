@@ -146,7 +146,7 @@ class ReplicationIT {
     @Test
     @Tag("slow")
     void bytesThatRottedOnAPeerAreNeitherTakenNorKept() throws Exception {
-        cluster.start();
+        cluster.start().leader(); // a first start needs every member
         cluster.stop(3);
         put(1, "rotten", MIB + 100);
         cluster.node(2)
