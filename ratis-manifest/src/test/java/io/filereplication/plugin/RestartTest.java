@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What a program sees when {@code start()} returns on a member that has no snapshot, as after a crash. */
+/** The state of a member without a snapshot, as after a crash, when its {@code start()} returns. */
 @Timeout(value = 3, unit = TimeUnit.MINUTES)
 @Tag("slow")
 class RestartTest {

@@ -44,7 +44,7 @@ final class WriteOrderTest {
     private static final FilePath B = FilePath.of("b");
     private static final FilePath SLOW = FilePath.of("slow");
 
-    /** What the log has done to {@link #A}: the name of each put, or "deleted". */
+    /** The writes of {@link #A} in the log: the name of each put, or "deleted". */
     private final List<String> history = new ArrayList<>();
 
     @TempDir
