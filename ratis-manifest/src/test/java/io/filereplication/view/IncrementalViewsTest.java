@@ -243,11 +243,24 @@ class IncrementalViewsTest {
 
     @Test
     void aViewIsDeletedIfAProgramReplacesAFileWhileItIsLinked(@TempDir Path other) throws Exception {
-        node.storage.viewWatcher = paths -> place("db/old/a", "A");
+        node.storage.viewWatcher = paths -> {
+            if (!paths.isEmpty()) { // the first call only creates the directory
+                place("db/old/a", "A");
+            }
+        };
         try (PendingView pending = node.files.beginView("db/")) {
             assertThat(pending.poll(other.resolve("view"))).isNull();
         }
         assertThat(other).isEmptyDirectory();
+    }
+
+    @Test
+    void aViewShowsTheRegisteredBytesIfAProgramReplacesAFileBeforeItIsLinked(@TempDir Path other) throws Exception {
+        node.storage.viewWatcher = paths -> place("db/old/a", "A");
+        try (PendingView pending = node.files.beginView("db/")) {
+            assertThat(pending.poll(other.resolve("view"))).isNotNull();
+        }
+        assertThat(other.resolve("view/db/old/a")).hasContent("a");
     }
 
     @Test
@@ -432,7 +445,7 @@ class IncrementalViewsTest {
                     elsewhere.resolve("view"),
                     pending.poll(elsewhere.resolve("view")).files());
         }
-        assertThat(slices).containsExactly(PendingView.SLICE_FILES, 3);
+        assertThat(slices).containsExactly(0, PendingView.SLICE_FILES, 3); // the first call creates the directory
         assertThat(node.published(FilePath.of("other"))).isNull();
         assertThat(elsewhere.resolve("view/other")).hasContent("x");
     }
