@@ -52,7 +52,7 @@ class ArchitectureTest {
                     disk,    root time log
                     trash,   root disk time log
                     store,   root trash disk time log
-                    wire,    root
+                    wire,    root log
                     fetch,   root wire store disk time log
                     serve,   root fetch wire store disk time log
                     pull,    root fetch store disk time log
