@@ -11,6 +11,7 @@ import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.library.dependencies.SliceAssignment;
 import com.tngtech.archunit.library.dependencies.SliceIdentifier;
+import io.filereplication.log.Hints;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Timeouts;
 import io.filereplication.tls.PemFiles;
@@ -117,6 +118,8 @@ class RatisArchitectureTest {
                         .or(JavaClass.Predicates.belongToAnyOf(Callbacks.class, Timeouts.class))
                         // A request of a client counts as a blocking call.
                         .or(JavaClass.Predicates.belongToAnyOf(WriteOrder.class))
+                        // One function quotes the commands in all messages.
+                        .or(JavaClass.Predicates.belongToAnyOf(Hints.class))
                         // The endpoint and the nodes accept the same files.
                         .or(JavaClass.Predicates.belongToAnyOf(PemFiles.class)))
                 .check(CLASSES);
@@ -291,7 +294,9 @@ class RatisArchitectureTest {
                                                 "java.net.URL.setURLStreamHandlerFactory",
                                                 "java.security.Security.setProperty")
                                         .contains(call.getTargetOwner().getName() + "." + call.getName())
-                                && !call.getOrigin().getFullName().equals(ROOT + ".workaround.JvmExit.disable()")))
+                                && !call.getOrigin().getFullName().equals(ROOT + ".workaround.JvmExit.disable()")
+                                // Only 'fr get' loads this class, which deletes its partial files after a signal.
+                                && !call.getOriginOwner().getName().equals(ROOT + ".cli.read.TargetFile")))
                 .check(CLASSES);
     }
 
