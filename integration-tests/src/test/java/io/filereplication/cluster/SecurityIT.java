@@ -136,10 +136,7 @@ class SecurityIT {
 
         for (Parameters outsider :
                 List.of(certificates.streamClientWithoutCertificate(true), certificates.mutualTls(STRANGER))) {
-            // The workaround begins with the first poll of a running group.
-            await().atMost(TestCluster.TIMEOUT)
-                    .untilAsserted(() ->
-                            assertThatThrownBy(() -> sayHello(outsider, right)).isInstanceOf(FetchException.class));
+            assertThatThrownBy(() -> sayHello(outsider, right)).isInstanceOf(FetchException.class);
         }
         Parameters encrypted = certificates.mutualTls("n3");
         assertThatThrownBy(() -> sayHello(encrypted, wrong))

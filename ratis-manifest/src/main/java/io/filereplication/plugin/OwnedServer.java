@@ -8,6 +8,7 @@ import io.filereplication.setup.RaftDirectories;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.CacheEvictionFix;
+import io.filereplication.workaround.DataPortFix;
 import io.filereplication.workaround.MetadataFix;
 import io.filereplication.workaround.UnstartedServerFix;
 import java.io.IOException;
@@ -99,6 +100,7 @@ final class OwnedServer {
             application = groups == null ? null : groups.apply(plugin);
             raft.setStateMachineRegistry(application == null ? plugin.registry() : plugin.registry(application));
             server = raft.build();
+            DataPortFix.apply(server, own);
         } catch (IOException e) {
             plugin.close();
             throw FullDisk.explain(e, directories);

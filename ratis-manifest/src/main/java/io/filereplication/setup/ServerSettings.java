@@ -11,6 +11,8 @@ import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.metrics.MetricRegistries;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServerConfigKeys;
 
 /**
@@ -107,6 +109,13 @@ public record ServerSettings(
         if (hasSecretTls && TlsFiles.configurations(parameters).anyMatch(conf -> !SecretTls.made(conf))) {
             throw new IllegalArgumentException(
                     "The Parameters have a TlsConf, and TLS from the secret would replace it: remove the TlsConf, or do not call tlsFromSecret()");
+        }
+        TlsConf server = NettyConfigKeys.DataStream.Server.tlsConf(parameters);
+        TlsConf client = NettyConfigKeys.DataStream.Client.tlsConf(parameters);
+        if (server != null && server.isMutualTls() && client != null && !client.isMutualTls()) {
+            throw new IllegalArgumentException(
+                    "The data port requires a certificate, but the data stream's client shows none, so no member could fetch a file:"
+                            + " pass a mutual TlsConf to NettyConfigKeys.DataStream.Client.setTlsConf");
         }
     }
 

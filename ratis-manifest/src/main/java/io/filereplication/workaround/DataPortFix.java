@@ -2,6 +2,7 @@ package io.filereplication.workaround;
 
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.netty.server.NettyServerStreamRpc;
 import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
@@ -24,14 +25,18 @@ public final class DataPortFix {
     private DataPortFix() {}
 
     /**
-     * Replaces Netty's logger on the listening socket, which all groups of the server share. Idempotent. Never blocks.
+     * Replaces Netty's logger on the listening socket. Call this as early as possible, because Ratis opens the port
+     * while it builds the server. Idempotent. Blocks until Netty has bound the port.
      */
-    public static synchronized void apply(RaftServer.Division division, Parameters parameters) {
+    public static synchronized void apply(RaftServer server, Parameters parameters) {
+        if (!(server.getDataStreamServerRpc() instanceof NettyServerStreamRpc port)) {
+            return;
+        }
         TlsConf tls = NettyConfigKeys.DataStream.Server.tlsConf(parameters);
-        PrivateAccess.DATA_PORT.use(division, ratis -> {
-            var bound = (ChannelFuture) ratis.call(division.getRaftServer().getDataStreamServerRpc(), "channelFuture");
-            ChannelPipeline handlers = bound.channel().pipeline();
-            if (handlers.get(LoggingHandler.class) != null) {
+        PrivateAccess.DATA_PORT.use(server.getId(), ratis -> {
+            var bound = (ChannelFuture) ratis.call(port, "channelFuture");
+            ChannelPipeline handlers = bound.awaitUninterruptibly().channel().pipeline();
+            if (bound.isSuccess() && handlers.get(LoggingHandler.class) != null) {
                 handlers.replace(LoggingHandler.class, "acceptor", new Acceptor(tls != null && tls.isMutualTls()));
             }
         });

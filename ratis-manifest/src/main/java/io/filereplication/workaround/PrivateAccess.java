@@ -90,7 +90,7 @@ public final class PrivateAccess {
 
     static final PrivateAccess DATA_PORT = new PrivateAccess(
             "Ratis logs each probe of its data port, and does not ask for your own client certificates there",
-            "set the levels of LoggingHandler and DataStreamManagement to WARN",
+            "switch to TLS from the secret, and set the levels of LoggingHandler and DataStreamManagement to WARN",
             field("netty.server.NettyServerStreamRpc", "channelFuture", Future.class));
 
     static final PrivateAccess PENDING_WRITES = new PrivateAccess(

@@ -9,8 +9,12 @@ import io.filereplication.setup.CertificateBundle;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
+import java.net.InetAddress;
+import java.net.SocketException;
 import java.util.List;
 import java.util.Map;
+import javax.net.ssl.SSLException;
+import javax.net.ssl.SSLSocket;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.Parameters;
@@ -26,6 +30,9 @@ import org.apache.ratis.security.TlsConf.CertificatesConf;
 import org.apache.ratis.security.TlsConf.PrivateKeyConf;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.thirdparty.io.netty.handler.ssl.JdkSslContext;
+import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslProvider;
+import org.apache.ratis.util.NettyUtils;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
@@ -128,6 +135,54 @@ class OpenPortsTest {
     void thePluginAcceptsCertificatesThatCoverEveryPort(String roles) throws Exception {
         cluster.closeLater(
                 member.pluginBuilder(withAllPorts(), certificates(roles)).build());
+    }
+
+    /** Ratis opens the data port while it builds the server. */
+    @Test
+    void theDataPortOfAServerNeedsACertificateBeforeTheStart() throws Exception {
+        cluster.build(member.builder(group).setProperties(untrusted).setParameters(certificates("default stream")));
+
+        assertDataPortNeedsACertificate();
+    }
+
+    @Test
+    void theDataPortOfAPluginNeedsACertificateEvenWithoutAFileGroup() throws Exception {
+        Parameters parameters = certificates("default stream");
+        FileReplicationPlugin plugin =
+                cluster.closeLater(member.pluginBuilder(untrusted, parameters).build());
+        plugin.start(cluster.start(
+                member.ratisBuilder(untrusted, parameters, plugin.registry(id -> new BaseStateMachine()))));
+
+        assertDataPortNeedsACertificate();
+    }
+
+    @Test
+    void thePluginRejectsADataStreamClientThatShowsNoCertificate() throws Exception {
+        Parameters parameters = certificates("default stream");
+        NettyConfigKeys.DataStream.Client.setTlsConf(parameters, certificate(false));
+        FileReplicationPlugin.Builder plugin = member.pluginBuilder(untrusted, parameters);
+
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> cluster.closeLater(plugin.build()))
+                .withMessageContaining("NettyConfigKeys.DataStream.Client.setTlsConf");
+    }
+
+    private void assertDataPortNeedsACertificate() throws IOException {
+        shakeHandsAtDataPort(true);
+        assertThatThrownBy(() -> shakeHandsAtDataPort(false))
+                .isInstanceOfAny(SSLException.class, SocketException.class);
+    }
+
+    private void shakeHandsAtDataPort(boolean showsCertificate) throws IOException {
+        var client = (JdkSslContext) NettyUtils.initSslContextBuilderForClient(certificate(showsCertificate))
+                .sslProvider(SslProvider.JDK)
+                .build();
+        try (var socket = (SSLSocket)
+                client.context().getSocketFactory().createSocket(InetAddress.getLoopbackAddress(), member.dataPort())) {
+            socket.setSoTimeout(60_000);
+            socket.setEnabledProtocols(new String[] {"TLSv1.2"}); // with 1.3, the rejection follows the handshake
+            socket.startHandshake();
+        }
     }
 
     @Test
