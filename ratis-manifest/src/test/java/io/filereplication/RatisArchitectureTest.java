@@ -296,7 +296,8 @@ class RatisArchitectureTest {
                                         .contains(call.getTargetOwner().getName() + "." + call.getName())
                                 && !call.getOrigin().getFullName().equals(ROOT + ".workaround.JvmExit.disable()")
                                 // Only 'fr get' loads this class, which deletes its partial files after a signal.
-                                && !call.getOriginOwner().getName().equals(ROOT + ".cli.read.TargetFile")))
+                                && !(call.getOriginOwner().getName().equals(ROOT + ".cli.read.TargetFile")
+                                        && call.getName().equals("addShutdownHook"))))
                 .check(CLASSES);
     }
 
