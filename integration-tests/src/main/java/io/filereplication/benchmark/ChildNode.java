@@ -29,9 +29,9 @@ final class ChildNode {
      * @param founders the group's initial members in the same form. Empty if the node joins later
      * @param launcher the words before the node's command
      */
-    ChildNode(Workspace workspace, Path home, Path secret, String peer, List<String> founders, List<String> launcher)
+    ChildNode(Workspace workspace, Path home, String peer, List<String> founders, List<String> launcher)
             throws IOException {
-        this(workspace, Files.createDirectories(home), peer, command(home, secret, peer, founders, launcher));
+        this(workspace, Files.createDirectories(home), peer, command(home, peer, founders, launcher));
     }
 
     private ChildNode(Workspace workspace, Path home, String peer, List<String> command) throws IOException {
@@ -42,9 +42,8 @@ final class ChildNode {
         this.process = new ChildProcess(workspace, command, home.resolve("log"));
     }
 
-    private static List<String> command(
-            Path home, Path secret, String peer, List<String> founders, List<String> launcher) {
-        List<String> arguments = new ArrayList<>(List.of(home.toString(), secret.toString(), peer));
+    private static List<String> command(Path home, String peer, List<String> founders, List<String> launcher) {
+        List<String> arguments = new ArrayList<>(List.of(home.toString(), peer));
         arguments.addAll(founders);
         List<String> command = new ArrayList<>(launcher);
         command.addAll(Workspace.java(OPTIONS, NodeMain.class, arguments));

@@ -9,6 +9,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.protocol.Message;
@@ -43,15 +44,18 @@ final class CounterMain {
         RaftServerConfigKeys.setStorageDir(
                 properties, List.of(Path.of(args[0]).resolve("raft").toFile()));
         GrpcConfigKeys.Server.setPort(properties, Integer.parseInt(args[1].split(",", -1)[1]));
+        Parameters parameters = NodeMain.parameters();
         try (RaftServer server = RaftServer.newBuilder()
                         .setServerId(self.getId())
                         .setGroup(group)
                         .setProperties(properties)
+                        .setParameters(parameters)
                         .setStateMachine(new Counter())
                         .build();
                 RaftClient client = RaftClient.newBuilder()
                         .setRaftGroup(group)
                         .setProperties(properties)
+                        .setParameters(parameters)
                         .build()) {
             server.start();
             ChildProcess.serve(replies, words -> switch (words.get(0)) {

@@ -18,8 +18,8 @@ interface Hosts {
         }
     };
 
-    /** The same hosts, whose nodes use TLS from the secret. */
-    static Hosts withTls(Hosts hosts) {
+    /** The same hosts, whose nodes run without TLS. */
+    static Hosts withoutTls(Hosts hosts) {
         return new Hosts() {
             @Override
             public String peer(int number) {
@@ -28,7 +28,7 @@ interface Hosts {
 
             @Override
             public List<String> launcher(int number) {
-                return Stream.concat(hosts.launcher(number).stream(), Stream.of("env", NodeMain.TLS + "=secret"))
+                return Stream.concat(hosts.launcher(number).stream(), Stream.of("env", NodeMain.NO_TLS + "=true"))
                         .toList();
             }
         };

@@ -342,6 +342,7 @@ final class NodeCommands {
         try (RaftClient client = RaftClient.newBuilder()
                 .setRaftGroup(node.server().getDivision(NodeMain.GROUP).getGroup())
                 .setProperties(properties)
+                .setParameters(NodeMain.parameters())
                 .setRetryPolicy(RetryPolicies.retryUpToMaximumCountWithFixedSleep(
                         100, TimeDuration.valueOf(100, TimeUnit.MILLISECONDS)))
                 .build()) {

@@ -1,9 +1,7 @@
 package io.filereplication.benchmark;
 
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -16,7 +14,6 @@ final class NodeGroup implements AutoCloseable {
     private final Workspace workspace;
     private final Path directory;
     private final Hosts hosts;
-    private final Path secret;
     private final List<ChildNode> nodes = new ArrayList<>();
     private ChildNode leader;
 
@@ -25,10 +22,6 @@ final class NodeGroup implements AutoCloseable {
         this.hosts = hosts;
         this.workspace = workspace;
         this.directory = directory;
-        this.secret = Files.createFile(
-                directory.resolve("secret"),
-                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
-        Files.writeString(secret, "benchmark:" + "5a".repeat(32) + "\n");
         List<String> peers = new ArrayList<>();
         for (int i = 0; i < size; i++) {
             peers.add(hosts.peer(i));
@@ -52,12 +45,7 @@ final class NodeGroup implements AutoCloseable {
 
     private ChildNode add(String peer, List<String> founders) throws IOException {
         ChildNode node = new ChildNode(
-                workspace,
-                directory.resolve("node-" + nodes.size()),
-                secret,
-                peer,
-                founders,
-                hosts.launcher(nodes.size()));
+                workspace, directory.resolve("node-" + nodes.size()), peer, founders, hosts.launcher(nodes.size()));
         nodes.add(node);
         return node;
     }

@@ -2,6 +2,7 @@ package io.filereplication.benchmark;
 
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.FileReplicationPlugin;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.PrintStream;
 import java.nio.file.Path;
@@ -9,6 +10,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
@@ -20,15 +22,17 @@ import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * The main class of a node process: {@code NodeMain DIRECTORY SECRET SELF PEER...}. A peer is
+ * The main class of a node process: {@code NodeMain DIRECTORY SELF PEER...}. A peer is
  * {@code id,raft-port,stream-port}, with {@code ,host} behind it unless it is on loopback. Without peers, the node
  * waits until the group adds it. It runs {@link NodeCommands} until standard input ends.
  */
 final class NodeMain {
     static final RaftGroupId GROUP = RaftGroupId.valueOf(new UUID(7, 7));
 
-    /** If this environment variable is set, the node uses TLS from the secret. */
-    static final String TLS = "BENCHMARK_TLS";
+    /** Unless this environment variable is set, the node uses TLS from the secret. */
+    static final String NO_TLS = "BENCHMARK_NO_TLS";
+
+    static final ClusterSecrets SECRETS = ClusterSecrets.of("benchmark", new byte[32]);
 
     /** This environment variable has the node's site. */
     static final String SITE = "BENCHMARK_SITE";
@@ -42,10 +46,10 @@ final class NodeMain {
         System.setOut(System.err);
         Path directory = Path.of(args[0]);
         List<RaftPeer> founders = new ArrayList<>();
-        for (String founder : List.of(args).subList(3, args.length)) {
+        for (String founder : List.of(args).subList(2, args.length)) {
             founders.add(peer(founder));
         }
-        RaftPeer self = peer(args[2]);
+        RaftPeer self = peer(args[1]);
         RaftProperties properties = properties();
         properties.set(FileReplicationConfigKeys.SITE_KEY, System.getenv().getOrDefault(SITE, ""));
         FileReplicationNode.Builder builder = FileReplicationNode.newBuilder();
@@ -56,7 +60,7 @@ final class NodeMain {
             RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMin(properties, TimeDuration.valueOf(2, TimeUnit.SECONDS));
             RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMax(properties, TimeDuration.valueOf(6, TimeUnit.SECONDS));
         }
-        if (System.getenv(TLS) != null) {
+        if (hasTls()) {
             builder.tlsFromSecret();
         }
         PublishedFiles published = new PublishedFiles();
@@ -65,7 +69,7 @@ final class NodeMain {
                         .setGroup(RaftGroup.valueOf(GROUP, founders))
                         .setStorageRoot(directory.resolve("files"))
                         .setRaftDirectory(directory.resolve("raft"))
-                        .setSecrets(ClusterSecrets.fromFile(Path.of(args[1])))
+                        .setSecrets(SECRETS)
                         .setProperties(properties)
                         .setEvents(published)
                         .build()) {
@@ -74,6 +78,15 @@ final class NodeMain {
             ChildProcess.serve(replies, commands::handle);
         }
         System.exit(0);
+    }
+
+    private static boolean hasTls() {
+        return System.getenv(NO_TLS) == null;
+    }
+
+    /** Gives a client of the nodes, or a Ratis server that they are compared with, the same TLS as the nodes. */
+    static Parameters parameters() {
+        return hasTls() ? FileReplicationPlugin.tlsParameters(SECRETS, "") : new Parameters();
     }
 
     static RaftPeer peer(String text) {

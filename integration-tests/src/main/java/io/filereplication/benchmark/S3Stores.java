@@ -4,7 +4,6 @@ import static io.filereplication.cluster.S3Connection.KEY_ID;
 import static io.filereplication.cluster.S3Connection.SECRET;
 
 import io.filereplication.benchmark.S3BenchmarkSettings.Store;
-import io.filereplication.cluster.Commands;
 import io.filereplication.cluster.S3Connection;
 import io.filereplication.testing.FreePorts;
 import java.io.File;
@@ -97,11 +96,11 @@ final class S3Stores {
             command.addAll(List.of("--id=n" + node, "--dir=n" + node, "--socket=" + socket()));
             command.addAll(List.of("--s3=" + address(port), "-D", "node.s3.keys=" + keys));
             command.add("--http=" + address(httpPorts.get(node)));
-            command.add(Commands.TRUSTED_NETWORK); // The other stores have no TLS either.
+            command.addAll(List.of("-D", "node.tls=secret")); // The default, except in a released jar on loopback.
             command.addAll(peers);
             servers.start(port, Map.of("JAVA_HOME", javaHome, "JDK_JAVA_OPTIONS", options), command);
         }
-        return "this build with its defaults, but without TLS: three copies; a quorum has fsynced bytes and log before the reply"
+        return "this build with its defaults, including TLS between the nodes: three copies; a quorum has fsynced bytes and log before the reply"
                 + (Files.exists(jar.resolveSibling("node.aot")) ? "; with the image's ahead-of-time cache" : "");
     }
 

@@ -2,7 +2,6 @@ package io.filereplication.benchmark;
 
 import io.filereplication.example.RocksStateMachine;
 import io.filereplication.plugin.FileReplicationPlugin;
-import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
@@ -80,7 +79,7 @@ final class StoreMain {
         RaftPeer self = NodeMain.peer(args[2]);
         RaftGroup group = RaftGroup.valueOf(GROUP, peers);
         RaftProperties properties = properties(directory, args[2]);
-        Parameters parameters = new Parameters();
+        Parameters parameters = NodeMain.parameters();
         RocksStateMachine store = new RocksStateMachine();
         StateMachine.Registry registry = id -> store;
         FileReplicationPlugin plugin = null;
@@ -89,7 +88,8 @@ final class StoreMain {
                     .setServerId(self.getId())
                     .setProperties(properties)
                     .setParameters(parameters)
-                    .setSecrets(ClusterSecrets.of("benchmark", new byte[32]))
+                    .setSecrets(NodeMain.SECRETS)
+                    .tlsFromSecret()
                     .shipSnapshots()
                     .build();
             registry = plugin.registry(registry);
@@ -111,6 +111,7 @@ final class StoreMain {
                 RaftClient client = RaftClient.newBuilder()
                         .setRaftGroup(RaftGroup.valueOf(GROUP, self))
                         .setProperties(properties)
+                        .setParameters(parameters)
                         .build()) {
             ChildProcess.serve(replies, words -> switch (words.get(0)) {
                 case "leader" ->

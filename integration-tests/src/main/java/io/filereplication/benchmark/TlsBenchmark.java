@@ -28,9 +28,9 @@ final class TlsBenchmark {
 
     void run() throws Exception {
         long bytes = (quick ? 32 : 1024) * MEBIBYTE;
-        try (NodeGroup plain = NodeGroup.start(workspace, workspace.inMemory("plain"), 2);
-                NodeGroup tls =
-                        NodeGroup.start(workspace, workspace.inMemory("tls"), 2, Hosts.withTls(Hosts.LOOPBACK))) {
+        try (NodeGroup plain =
+                        NodeGroup.start(workspace, workspace.inMemory("plain"), 2, Hosts.withoutTls(Hosts.LOOPBACK));
+                NodeGroup tls = NodeGroup.start(workspace, workspace.inMemory("tls"), 2)) {
             // Lets the nodes compile their code.
             for (int i = 0; i < (quick ? 1 : 8); i++) {
                 Pair unused = transfer(FileTree.of(1, bytes / 4), plain, tls);
