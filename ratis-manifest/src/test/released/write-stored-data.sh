@@ -5,7 +5,8 @@
 # sessions, two snapshots with their lists, an open log segment, a node that made its own id, S3 objects and markers, a completed
 # and an unfinished multipart upload, a backup, a backup of a prefix, a trash, a put from a stream that was being forwarded,
 # the ids of the storage roots, the owners of the logs, and published files with a second name in kept/. A fourth node waits to be added, and has only the marker
-# of a first replay.
+# of a first replay. The group has log format 2: one file was renewed before the snapshots, and one in the open segment of n1, which also
+# has a fenced change. The storage roots have read-only files, checksums, records of removals and a reserve of inodes.
 # Needs gcc and curl.
 set -euo pipefail
 trap 'echo "Line $LINENO failed: $BASH_COMMAND" >&2' ERR
@@ -44,7 +45,7 @@ start() { # NODE OPTION...
     local node=$1
     shift
     HOSTNAME=127.0.41.${node#n} LD_PRELOAD=$work/clock.so java -jar "$jar" node --dir "$node" --join "${peers[@]}" --http off --s3 "127.0.41.${node#n}:22303" \
-        -D raft.server.snapshot.auto.trigger.threshold=8 -D raft.server.log.purge.preservation.log.num=0 \
+        -D "raft.server.snapshot.auto.trigger.threshold=${threshold:-8}" -D raft.server.log.purge.preservation.log.num=0 \
         -D raft.server.log.purge.gap=1 -D raft.server.log.preallocated.size=64KB "$@" >> "$node.log" 2>&1 &
     pids[$node]=$!
 }
@@ -82,6 +83,13 @@ begin_upload() { # KEY: prints the id of an upload that has its first part
     echo "$id"
 }
 part() { echo "<Part><PartNumber>$1</PartNumber><ETag>$(md5sum | cut -c-32)</ETag></Part>"; } # NUMBER < BYTES
+field() { fr ls --json "$2" --dir n1 | sed -n "s/.*\"$1\":\"\([^\"]*\).*/\1/p"; } # NAME PATH
+renew() { # PATH: prints the log index
+    local lsn
+    put n2 'a renewed file' "$1"
+    lsn=$(field lsn "$1")
+    [ "$lsn" != "$(field version "$1")" ] && echo "${lsn%%[!0-9]*}"
+}
 is_well() { fr status --check --timeout 10s --dir "$1" > /dev/null 2>&1; }
 large() { yes "$1" | head -c "$2" > large || true; } # compresses well, but has no two equal chunks of 1 MiB
 
@@ -115,6 +123,10 @@ until_true is_replaced
 put n2 'a file with attributes' 'data/ä b.txt' -a tier=hot -a owner=tests
 put n3 'an old version' replaced.txt
 put n1 '' empty
+put n1 'a renewed file' renewed/in-snapshot
+put n1 'a renewed file' renewed/in-segment
+put n1 'a token' token
+in_snapshot=$(renew renewed/in-snapshot)
 large 'a large file' 2500000
 fr put large data/large.bin --copies 3 --dir n1 > /dev/null
 mkdir -p n2/files n3/files
@@ -149,6 +161,11 @@ done
 for i in 1 2 3 4; do put n2 "$i" "many/$i"; done
 until_true is_well n1
 
+# n1 takes no further snapshot, so its next start must replay the following entries.
+end TERM n1
+threshold=1000 start n1
+until_true is_well n1
+
 # n3 receives one or two of four chunks, then loses its power.
 end TERM n3
 start n3 -D file.replication.bandwidth.in=200KB
@@ -164,6 +181,9 @@ wait $putting
 # n2 holds a file that is never registered, because n3 cannot hold it.
 put n1 'never registered' unregistered.txt --copies 3 2> refused && exit 1
 grep -q n3 refused
+in_segment=$(renew renewed/in-segment)
+printf 'a fenced file' > small
+fr change --put small=fenced.txt --expect "token=$(field lsn token)" --expect no-token=absent --dir n1 > /dev/null
 put n1 'the last entry' last.txt
 fr backup backups --dir n1 > /dev/null
 fr backup backups --prefix many/ --dir n1 > /dev/null
@@ -195,7 +215,17 @@ for node in n1 n2 n3; do
     [ -n "$(find $node/raft -name 'log_inprogress_*')" ]
     cmp $node/files/.filereplication/root-id $node/raft/*/root-id
     [ -z "$(find $node/raft -name 'log_1-*')" ] # so the snapshots are needed
+    [ "$(stat -c %a $node/files)" = 700 ]
+    [ -z "$(find $node/files/data -type f -perm /222)" ]
+    [ -s "$node/files/.filereplication/checksums/$(sha256sum < $node/files/data/large.bin | cut -c-64)" ]
+    [ -n "$(find $node/files/.filereplication/removals -type f)" ]
+    [ -e $node/files/.filereplication/reserve/0 ]
 done
+snapshot=$(find n1/raft -path '*/sm/snapshot.*_*' ! -name '*.md5' | sed 's/.*_//' | sort -n | tail -n 1)
+[ "$in_snapshot" -le "$snapshot" ]
+[ "$in_segment" -gt "$snapshot" ]
+grep -q no-token n1/raft/*/current/log_inprogress_*
+grep -q x-amz-checksum-crc32c n1/raft/*/sm/snapshot.*_"$snapshot"
 [ -n "$(find n2 -name 'foreign-*')" ]
 [ -n "$(find n2/files -path '*/trash/*/list')" ]
 has_prefetch

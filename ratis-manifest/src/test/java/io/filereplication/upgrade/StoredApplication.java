@@ -3,6 +3,7 @@ package io.filereplication.upgrade;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.filereplication.Attributes;
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.plugin.FileReplicationServer;
@@ -166,6 +167,7 @@ final class StoredApplication implements AutoCloseable {
         all.get(1).put("replaced.txt", "the old version", Attributes.NONE);
         all.get(2).put("deleted.txt", "a deleted file", HOT);
         awaitLocal(all, "large.bin", "replaced.txt", "deleted.txt");
+        all.get(0).renew("large.bin", LARGE, HOT);
         all.get(0).put("replaced.txt", "the new version", Attributes.NONE);
         all.get(1).files().delete(FilePath.of("deleted.txt"));
         for (int i = 0; i < 10; i++) {
@@ -349,6 +351,14 @@ final class StoredApplication implements AutoCloseable {
 
     void put(String path, String content, Attributes attributes) throws Exception {
         files().put(FilePath.of(path), source(content), attributes);
+    }
+
+    /** Since 2.0.0: a put of the same bytes is an entry of log format 2. */
+    private void renew(String path, String content, Attributes attributes) throws Exception {
+        FileEntry entry = files().put(FilePath.of(path), source(content), attributes);
+        if (entry.lsn().equals(entry.contentLsn())) {
+            throw new IOException(path + " was not renewed");
+        }
     }
 
     private static ReadableByteChannel source(String content) {

@@ -2,34 +2,48 @@ package io.filereplication.upgrade;
 
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileChange;
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.GroupId;
+import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
+import io.filereplication.StorageException;
 import io.filereplication.beside.RecordFormat;
 import io.filereplication.cli.Said;
 import io.filereplication.config.NodeKeys;
 import io.filereplication.disk.Names;
 import io.filereplication.manifest.LogOwner;
+import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.s3.Call;
 import io.filereplication.setup.FileGroupDirectories;
 import io.filereplication.testing.FreePorts;
+import io.filereplication.workaround.LogSegments;
+import java.io.ByteArrayInputStream;
 import java.io.StringReader;
 import java.net.BindException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.FileTime;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
@@ -41,7 +55,9 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
+import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -82,6 +98,9 @@ class StoredDataTest {
     private static final Pattern BEFORE_FIRST_REPLAY = Pattern.compile("[a-z]+-0\\.([1-7]\\.|8\\.0-1e9679e0)");
 
     private static final Pattern BEFORE_OWNERS = Pattern.compile("nodes-0\\.[1-8]\\.");
+
+    /** These archives have no log format 2, no checksums, and no records of removals. */
+    private static final Pattern BEFORE_2_0 = Pattern.compile("[a-z]+-0\\.");
 
     /** The state of the completed upload, that of the unfinished one, and its part. */
     private static final int HIDDEN_FILES = 3;
@@ -148,6 +167,14 @@ class StoredDataTest {
 
     static List<Path> applicationsWithAFirstReplay() throws Exception {
         return except(BEFORE_FIRST_REPLAY, applications());
+    }
+
+    static List<Path> nodesSince2() throws Exception {
+        return except(BEFORE_2_0, nodes());
+    }
+
+    static List<Path> applicationsSince2() throws Exception {
+        return except(BEFORE_2_0, applications());
     }
 
     private static List<Path> except(Pattern older, List<Path> archives) {
@@ -230,6 +257,143 @@ class StoredDataTest {
         Path log = RaftDirectory.list(home.resolve("n3/raft"), "*-*").get(0);
 
         assertThat(LogOwner.stored(log)).asString().matches("n3 \\(id n3-[a-z0-9]{5}\\)");
+    }
+
+    /** Reads only the disk of n1, because a running node could get these entries from another member. */
+    @ParameterizedTest
+    @MethodSource("nodesSince2")
+    void renewalsAndFencesAreReadFromTheSnapshotAndTheOpenSegment(Path archive) throws Exception {
+        unpack(archive);
+        Path log = RaftDirectory.list(home.resolve("n1/raft"), "*-*").get(0);
+        Manifest manifest = new Manifest(GroupId.of(log.getFileName().toString()));
+        Path snapshot = Collections.max(
+                RaftDirectory.list(log.resolve("sm"), "snapshot.*[0-9]"),
+                Comparator.comparing(file -> Long.valueOf(file.toString().replaceAll(".*_", ""))));
+
+        manifest.loadSnapshot(new ByteArrayInputStream(Files.readAllBytes(snapshot)));
+
+        assertThat(manifest.enabledFormat()).isEqualTo(2);
+        assertThat(isRenewed(asRegistered(manifest, "renewed/in-snapshot"))).isTrue();
+        FileEntry first = manifest.get(FilePath.of("renewed/in-segment"));
+        assertThat(isRenewed(first)).isFalse();
+        assertThat(manifest.get(FilePath.of("fenced.txt"))).isNull();
+
+        replayOpenSegment(log, manifest);
+
+        FileEntry renewed = asRegistered(manifest, "renewed/in-segment");
+        assertThat(isRenewed(renewed)).isTrue();
+        assertThat(renewed.createdAt()).isAfter(first.createdAt());
+        assertThat(asRegistered(manifest, "fenced.txt").lsn()).isGreaterThan(renewed.lsn());
+        assertThat(isRenewed(asRegistered(manifest, "token"))).isFalse();
+        assertThat(manifest.get(FilePath.of("no-token"))).isNull();
+    }
+
+    /** A running group would hide an entry that it ignores, because a new group enables the format again. */
+    @ParameterizedTest
+    @MethodSource("applicationsSince2")
+    void aStoredLogEntryEnablesFormat2(Path archive) throws Exception {
+        unpack(archive);
+        RaftGroupId files = FileGroupDirectories.idBeside(StoredApplication.GROUP.getGroupId());
+        Manifest manifest = new Manifest(files);
+
+        replayOpenSegment(home.resolve("n1/raft/" + files.getUuid()), manifest);
+
+        assertThat(manifest.enabledFormat()).isEqualTo(2);
+        assertThat(isRenewed(manifest.get(FilePath.of("large.bin")))).isTrue();
+    }
+
+    private static void replayOpenSegment(Path log, Manifest manifest) throws Exception {
+        Path segment =
+                RaftDirectory.list(log.resolve("current"), "log_inprogress_*").get(0);
+        LogSegments.read(LogSegmentPath.matchLogSegment(segment), SizeInBytes.valueOf("4MB"), entry -> {
+            if (entry.hasStateMachineLogEntry() && entry.getIndex() > manifest.appliedIndex()) {
+                manifest.advanceTo(entry.getIndex() - 1);
+                manifest.apply(entry.getIndex(), entry.getStateMachineLogEntry().getLogData());
+            }
+        });
+        assertThat(manifest.stopped()).isNull();
+    }
+
+    /** Returns the entry, after checking that it has the time and the log positions that the released build listed. */
+    private FileEntry asRegistered(Manifest manifest, String path) throws Exception {
+        FileEntry entry = manifest.get(FilePath.of(path));
+        assertThat(entry).as(path).isNotNull();
+        assertThat(Said.json(Files.readString(home.resolve("registered.json"))))
+                .filteredOn(old -> old.get("path").getAsString().equals(path))
+                .singleElement()
+                .satisfies(old -> {
+                    assertThat(entry.createdAt())
+                            .isEqualTo(old.get("created_at").getAsString());
+                    assertThat(entry.lsn()).hasToString(old.get("lsn").getAsString());
+                    assertThat(entry.contentLsn())
+                            .hasToString(old.get("version").getAsString());
+                });
+        return entry;
+    }
+
+    private static boolean isRenewed(FileEntry entry) {
+        return entry.lsn().isAfter(entry.contentLsn());
+    }
+
+    /** Records that a node begins anew reach back only to its start, so they could tell neither of these times. */
+    @ParameterizedTest
+    @MethodSource("applicationsSince2")
+    void theStoredRemovalsTellTheVersionsOfAnEarlierTime(Path archive) throws Exception {
+        unpack(archive);
+        FilePath replaced = FilePath.of("replaced.txt");
+        try (StoredApplication n1 = new StoredApplication(home, "n1");
+                StoredApplication n2 = new StoredApplication(home, "n2");
+                StoredApplication n3 = new StoredApplication(home, "n3")) {
+            List<StoredApplication> all = List.of(n1, n2, n3);
+            StoredApplication.awaitLocal(all, "many/9");
+            FileEntry old = n1.files().versions("replaced.txt").get(0).entry();
+            FileEntry present = n1.files().get(replaced);
+
+            restoreAsOf(old.createdAt());
+            assertThat(n1.files().get(replaced)).isEqualTo(present);
+            assertThat(n1.files().get(FilePath.of("deleted.txt"))).isNull();
+
+            restoreAsOf(present.createdAt());
+            n1.files().awaitLocal(replaced, TIMEOUT).get();
+            n1.files().awaitLocal(FilePath.of("deleted.txt"), TIMEOUT).get();
+            assertThat(home.resolve("n1/files/replaced.txt")).hasContent("the old version");
+            assertThat(home.resolve("n1/files/deleted.txt")).hasContent("a deleted file");
+        }
+    }
+
+    private void restoreAsOf(Instant time) {
+        on("n1", "restore", List.of("--replace", "--as-of", time.toString(), "replaced.txt", "deleted.txt"))
+                .succeeds();
+    }
+
+    /** A node would hide checksums that it cannot read, because it writes them again when it hashes the file. */
+    @ParameterizedTest
+    @MethodSource("applicationsSince2")
+    void theStoredChecksumsVerifyAReadAndAreNotWrittenAgain(Path archive) throws Exception {
+        unpack(archive);
+        FilePath path = FilePath.of("large.bin");
+        Path file = home.resolve("n1/files/large.bin");
+        Path checksums = RaftDirectory.list(home.resolve("n1/files/.filereplication/checksums"), "*")
+                .get(0);
+        FileTime stored = Files.getLastModifiedTime(checksums);
+        try (StoredApplication n1 = new StoredApplication(home, "n1");
+                StoredApplication n2 = new StoredApplication(home, "n2");
+                StoredApplication n3 = new StoredApplication(home, "n3")) {
+            StoredApplication.awaitLocal(List.of(n1, n2, n3), "large.bin");
+            json("n1", "verify");
+            try (OpenFile open = n1.files().open(path)) {
+                ByteBuffer bytes = ByteBuffer.allocate(StoredApplication.LARGE.length());
+                assertThat(open.read(bytes, 0)).isEqualTo(bytes.capacity());
+                assertThat(Files.getLastModifiedTime(checksums)).isEqualTo(stored);
+
+                Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-------"));
+                Files.writeString(file, "damage", StandardOpenOption.WRITE);
+
+                assertThatExceptionOfType(StorageException.class)
+                        .isThrownBy(() -> open.read(bytes.clear(), 0))
+                        .withMessageContaining("is damaged");
+            }
+        }
     }
 
     private static boolean hasFirstReplay(Path archive) {
