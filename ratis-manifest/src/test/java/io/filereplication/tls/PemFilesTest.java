@@ -16,6 +16,8 @@ import java.util.Base64;
 import java.util.HexFormat;
 import org.bouncycastle.asn1.pkcs.PrivateKeyInfo;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnJre;
+import org.junit.jupiter.api.condition.JRE;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -66,7 +68,9 @@ class PemFilesTest {
         assertThat(PemFiles.hasKey(former)).isFalse();
     }
 
+    /** Our parser must accept what Java accepts. Java 25 itself rejects such a key. */
     @Test
+    @EnabledOnJre(JRE.JAVA_17)
     void bytesAfterAKeyAreIgnored() throws Exception {
         PublicKey certified = certified("certificate.pem");
         PrivateKey key = PemFiles.key(text("key.pem"), certified);
