@@ -5,7 +5,7 @@
   <parent>
     <groupId>io.filereplication</groupId>
     <artifactId>file-replication-parent</artifactId>
-    <version>1.3.0</version>
+    <version>2.0.0</version>
   </parent>
 
   <artifactId>integration-tests</artifactId>
