@@ -15,9 +15,11 @@ import org.apache.ratis.util.LifeCycle;
  * (RATIS-2719).
  */
 public final class CacheEvictionFix {
-    /** The classes of the innermost calls of a log that waits for its eviction thread. */
-    private static final List<String> WAIT_FOR_EVICTION =
-            List.of(Thread.class.getName(), AwaitToRun.class.getName(), SegmentedRaftLog.class.getName());
+    /** The calls of a log that waits for its eviction thread. A log that starts has calls of the same classes. */
+    private static final List<String> WAIT_FOR_EVICTION = List.of(
+            Thread.class.getName() + ".join",
+            AwaitToRun.class.getName() + ".close",
+            SegmentedRaftLog.class.getName() + ".close");
 
     private CacheEvictionFix() {}
 
@@ -45,11 +47,16 @@ public final class CacheEvictionFix {
     /** A leader closes its log by itself after a failed write, so it may be waiting for the eviction thread already. */
     private static void endDeadlock() {
         Thread.getAllStackTraces().forEach((thread, frames) -> {
-            List<String> classes =
-                    Stream.of(frames).map(StackTraceElement::getClassName).toList();
-            if (Collections.indexOfSubList(classes, WAIT_FOR_EVICTION) >= 0) {
+            if (waitsForEviction(frames)) {
                 thread.interrupt();
             }
         });
+    }
+
+    static boolean waitsForEviction(StackTraceElement... frames) {
+        List<String> calls = Stream.of(frames)
+                .map(frame -> frame.getClassName() + "." + frame.getMethodName())
+                .toList();
+        return Collections.indexOfSubList(calls, WAIT_FOR_EVICTION) >= 0;
     }
 }
