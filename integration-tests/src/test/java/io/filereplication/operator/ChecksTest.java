@@ -31,7 +31,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
-import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -234,18 +233,6 @@ class ChecksTest {
         assertThat(promise.objection(1, Part.JOURNAL, false)).isEmpty();
         assertThat(promise.objection(1, Part.STORAGE_ROOT, false)).isPresent();
         assertThat(promise.objection(2, Part.EVERYTHING, true)).isPresent();
-    }
-
-    @Test
-    void aLossOfSegmentsLeavesTheEntriesOfTheSnapshotAndOfOlderSegments() {
-        Set<String> files =
-                Set.of("raft/g/sm/snapshot.3_736", "raft/g/current/log_721-739", "raft/g/current/log_inprogress_740");
-
-        assertThat(Part.SEGMENTS.leavesLogUpTo(736, files)).isTrue();
-        assertThat(Part.SEGMENTS.leavesLogUpTo(737, files)).isFalse();
-        assertThat(Part.NEWEST_SEGMENT.leavesLogUpTo(739, files)).isTrue();
-        assertThat(Part.NEWEST_SEGMENT.leavesLogUpTo(740, files)).isFalse();
-        assertThat(Part.RAFT_META.leavesLogUpTo(736, files)).isFalse();
     }
 
     @Test

@@ -7,7 +7,6 @@ import io.filereplication.ReplicationFilter;
 import io.filereplication.cluster.Fr;
 import io.filereplication.cluster.Member;
 import io.filereplication.ids.MemberName;
-import io.filereplication.membership.RecordedPosition;
 import io.filereplication.operator.Ledger.Sample;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.NodeStatus;
@@ -18,7 +17,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.Random;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
@@ -345,17 +343,6 @@ final class Machine extends Member {
     /** The newest image is the state of the stopped machine. */
     boolean canRollBack() {
         return images.size() > 1;
-    }
-
-    /**
-     * Returns true if the stopped machine has recorded none of the log entries that it would lose with this part. A
-     * node records its log's position after it has acknowledged the entries, so it cannot notice that loss.
-     */
-    boolean cannotNoticeLossOf(Part part) throws IOException {
-        OptionalLong recorded = RecordedPosition.lastIndex(disk.resolve("files"));
-        return recorded.isPresent()
-                && part.leavesLogUpTo(
-                        recorded.getAsLong(), DiskImage.read(disk).items().keySet());
     }
 
     void rollBack(Part part, Random random) throws IOException {

@@ -246,9 +246,6 @@ final class Operator implements Cluster.Round {
                     && promise.objection(machine.number, part, isRollback).isPresent()) {
                 return "only stopped";
             }
-            if (machine.cannotNoticeLossOf(part)) {
-                return "only stopped, because it has recorded no entry of " + part;
-            }
             promise.damage(machine.number, part, isRollback);
             if (isRollback) {
                 machine.rollBack(part, random);

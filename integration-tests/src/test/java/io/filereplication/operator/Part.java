@@ -1,7 +1,6 @@
 package io.filereplication.operator;
 
 import java.util.Comparator;
-import java.util.Set;
 import java.util.function.Predicate;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -18,8 +17,6 @@ enum Part {
     JOURNAL("files/\\.filereplication/journal-.*"),
     STORAGE_ROOT("files/.*"),
     EVERYTHING("(raft|files)/.*");
-
-    private static final Pattern SNAPSHOT = Pattern.compile("raft/[^/]+/sm/snapshot\\.\\d+_(\\d+)");
 
     private final Pattern names;
 
@@ -39,28 +36,6 @@ enum Part {
                 .map(Matcher::group)
                 .orElse("");
         return newest::equals;
-    }
-
-    /**
-     * Returns true if this part consists of log segments, and the log would still reach {@code index} without it,
-     * through a snapshot or through the older segments.
-     */
-    boolean leavesLogUpTo(long index, Set<String> files) {
-        boolean isInSnapshot = highestNumber(SNAPSHOT, files) >= index;
-        return switch (this) {
-            case SEGMENTS -> isInSnapshot;
-            case NEWEST_SEGMENT -> isInSnapshot || highestNumber(names, files) > index;
-            default -> false;
-        };
-    }
-
-    private static long highestNumber(Pattern name, Set<String> files) {
-        return files.stream()
-                .map(name::matcher)
-                .filter(Matcher::matches)
-                .mapToLong(file -> Long.parseLong(file.group(1)))
-                .max()
-                .orElse(-1);
     }
 
     boolean touchesRaftDirectory() {

@@ -108,9 +108,13 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         @Override
         public synchronized void sendMessage(R message) {
             RaftGroupId id = group;
-            Participation changed = id == null ? null : groups.apply(id);
-            if (changed != null) {
-                changed.logChanged();
+            Participation participation = id == null ? null : groups.apply(id);
+            if (participation != null) {
+                participation.logChanged();
+                // A check of the requests would miss those that Ratis is working on already.
+                if (!participation.isReplying()) {
+                    reject(participation.peers().self + " is closing");
+                }
             }
             if (!isRejected) {
                 super.sendMessage(message);

@@ -107,6 +107,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     private volatile boolean isFirstEntryForced;
     private volatile boolean isUnableToLead;
+    private volatile boolean isReplying = true;
 
     private final CompletableFuture<Standing> rejected = new CompletableFuture<>();
 
@@ -637,6 +638,18 @@ public final class Participation implements ManifestListener, AutoCloseable {
      */
     public void stopPolling() {
         peers.stopPolling();
+    }
+
+    /**
+     * Ends this node's replies to Raft RPCs. Call this before {@link #close}, so that the final log position covers
+     * each entry and each vote that this node has acknowledged.
+     */
+    public void stopReplying() {
+        isReplying = false;
+    }
+
+    boolean isReplying() {
+        return isReplying;
     }
 
     /** Records the final log position in the {@link LogWitness}. */

@@ -119,7 +119,7 @@ final class GroupTable implements Referrals.Receiver {
      * Opens the storage of a new group. Waits if a group with the same id is being closed.
      *
      * @throws IllegalArgumentException if the group already exists, or its storage root overlaps with another directory
-     * @throws IllegalStateException after {@link #close()}
+     * @throws IllegalStateException after {@link #close(boolean)}
      */
     void add(GroupSettings settings, @Nullable Enrollment enrollment) throws StorageException {
         add(settings, enrollment, null);
@@ -449,7 +449,7 @@ final class GroupTable implements Referrals.Receiver {
     /**
      * Tells all groups about the server. A group begins when the server serves it.
      *
-     * @throws IllegalStateException after {@link #close()}, or if another server was started before
+     * @throws IllegalStateException after {@link #close(boolean)}, or if another server was started before
      */
     void serverStarted(RaftServer started, boolean isExposed) {
         List<GroupParts> all;
@@ -585,8 +585,12 @@ final class GroupTable implements Referrals.Receiver {
         all().stream().map(group -> group.leadership.resign()).toList().forEach(CompletableFuture::join);
     }
 
-    /** Closes all groups in parallel, and waits until the storage of each is closed. Idempotent. */
-    void close() {
+    /**
+     * Closes all groups in parallel, and waits until the storage of each is closed. Idempotent.
+     *
+     * @param isServerClosing false if the server may continue, and so must go on replying in these groups
+     */
+    void close(boolean isServerClosing) {
         owner.close();
         resign();
         List<CompletableFuture<Void>> all;
@@ -597,6 +601,9 @@ final class GroupTable implements Referrals.Receiver {
             reopened.raise();
             open.forEach((id, group) -> outliving.put(id, group.parts().participation()));
             outliving.values().forEach(Participation::stopPolling);
+            if (isServerClosing) {
+                outliving.values().forEach(Participation::stopReplying);
+            }
             ids = List.copyOf(open.keySet());
             all = new ArrayList<>(closing.values());
         }

@@ -327,7 +327,7 @@ final class OwnedServer {
      * @return the groups that the caller can wait for
      */
     private List<RaftServer.Division> closeInBackground(boolean mayWait) {
-        plugin.close();
+        plugin.closeBeforeServer();
         List<RaftServer.Division> awaited = !mayWait
                 ? List.of()
                 : applicationGroupIds().stream()
