@@ -36,9 +36,9 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The position is recorded asynchronously and is never ahead of the Raft directory, so Raft never waits for the disk
  * of the files. It is written right after each change, which survives a kill, and fsynced once a second. As a result, a
- * rollback goes unnoticed if it loses only the last milliseconds before a kill. A server that we own acknowledges
- * nothing after its last record; see {@link Participation#stopReplying}. The journal cannot replace the record, because
- * it knows neither the term nor the entries whose files are not published.
+ * rollback goes unnoticed if it loses only the last milliseconds before a kill. {@link Participation#withdraw} covers a
+ * clean stop. The journal cannot replace the record, because it knows neither the term nor the entries whose files are
+ * not published.
  *
  * <p>A node whose log is behind the recorded position keeps its id, because a new id would need an operator wherever
  * ids are fixed. The commit indexes that Ratis reports cannot prove a loss, because a follower may report more than it

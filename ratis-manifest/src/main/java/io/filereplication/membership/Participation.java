@@ -641,10 +641,18 @@ public final class Participation implements ManifestListener, AutoCloseable {
     }
 
     /**
-     * Ends this node's replies to Raft RPCs. Call this before {@link #close}, so that the final log position covers
-     * each entry and each vote that this node has acknowledged.
+     * Ends this node's campaigns and its replies to Raft RPCs. Call this before {@link #close}, so that a follower
+     * acknowledges nothing after its last record. Leaves an application's own group as it is, because that group does
+     * not hand over, and may still serve the application.
      */
-    public void stopReplying() {
+    public void withdraw() {
+        if (!groupKind.isFileGroup()) {
+            return;
+        }
+        LocalLog log = state.log();
+        if (log != null) {
+            pause.add(ElectionPause.Reason.CLOSING, log.division);
+        }
         isReplying = false;
     }
 

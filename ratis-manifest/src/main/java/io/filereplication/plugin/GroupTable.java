@@ -595,18 +595,18 @@ final class GroupTable implements Referrals.Receiver {
         resign();
         List<CompletableFuture<Void>> all;
         List<RaftGroupId> ids;
+        List<Participation> withdrawing;
         synchronized (this) {
             closed = true;
             abandoned.clear();
             reopened.raise();
             open.forEach((id, group) -> outliving.put(id, group.parts().participation()));
             outliving.values().forEach(Participation::stopPolling);
-            if (isServerClosing) {
-                outliving.values().forEach(Participation::stopReplying);
-            }
+            withdrawing = isServerClosing ? List.copyOf(outliving.values()) : List.of();
             ids = List.copyOf(open.keySet());
             all = new ArrayList<>(closing.values());
         }
+        withdrawing.forEach(Participation::withdraw);
         ids.forEach(id -> all.add(closeLater(id)));
         all.forEach(CompletableFuture::join);
     }

@@ -19,7 +19,9 @@ public final class ElectionPause {
         /** Ratis closes the group of a candidate that is not a voter. */
         NOT_A_VOTER,
         /** The log may be another member's. This reason never ends. */
-        FOREIGN_LOG
+        FOREIGN_LOG,
+        /** The server is about to close. This reason never ends. */
+        CLOSING
     }
 
     private final Set<Reason> reasons = ConcurrentHashMap.newKeySet();
