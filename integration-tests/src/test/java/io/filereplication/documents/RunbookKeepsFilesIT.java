@@ -59,7 +59,7 @@ class RunbookKeepsFilesIT {
             }
             declare -A address=([n1]=127.0.0.1:6101:6102 [n2]=127.0.0.1:6201:6202 [n3]=127.0.0.1:6301:6302)
             configure() {
-              mkdir -p $1 && cp -p secret $1 && ln -sf node.properties $1/settings
+              mkdir -p $1 && cp -pf secret $1 && ln -sf node.properties $1/settings
               local peers=() peer
               for peer in "${@:2}"; do peers+=($peer=${address[$peer]}); done
               printf 'node.machine = %s\\nnode.peers = %s\\n' $1 "$(IFS=,; echo "${peers[*]}")" > $1/node.properties
@@ -98,8 +98,11 @@ class RunbookKeepsFilesIT {
                 put n1 sales/given-up 'of the group'
                 put_losing n2 sales/part-10 'not wanted'
                 put n2 sales/part-1 'of n2'
-                for n in n1 n2; do stop $n; configure $n n1 n2; start $n; done
+                for n in n1 n2; do stop $n; configure $n n1 n2; done
+                start n1
                 await reports n1 never_added
+                start n2
+                await reports n1 split_brain
                 put n2 sales/2026-11-22.parquet 'of n2, during the incident'
                 put n1 written/during 'of the group'
                 """);
