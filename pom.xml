@@ -44,6 +44,7 @@
     <project.reporting.outputEncoding>UTF-8</project.reporting.outputEncoding>
     <!-- A fixed time for all archive entries makes builds reproducible. -->
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
+    <!-- The library runs inside other programs, which may still use Java 17. -->
     <maven.compiler.release>17</maven.compiler.release>
 
     <!-- The project's owner sets these for the profile "publish". docs/internals/releases.md explains them. -->
@@ -63,56 +64,56 @@
     <ratis.version>3.3.0</ratis.version>
     <!-- The release that Ratis 3.3.0 uses. It contains protobuf 3.25.9, so protoc.version must be 3.25.9 too. -->
     <ratis-thirdparty.version>1.1.0</ratis-thirdparty.version>
-    <slf4j.version>2.0.18</slf4j.version>
+    <slf4j.version>2.0.20</slf4j.version>
 
     <!-- test -->
-    <archunit.version>1.5.0</archunit.version>
+    <archunit.version>1.5.1</archunit.version>
     <assertj.version>3.27.7</assertj.version>
-    <awaitility.version>4.3.0</awaitility.version>
-    <aws-sdk.version>2.61.4</aws-sdk.version>
-    <duckdb.version>1.5.6.0</duckdb.version>
+    <awaitility.version>4.4.1</awaitility.version>
+    <aws-sdk.version>2.61.10</aws-sdk.version>
+    <duckdb.version>2.0.1.0</duckdb.version>
     <hadoop.version>3.5.0</hadoop.version>
-    <jackson.version>2.19.2</jackson.version>
-    <jimfs.version>1.3.1</jimfs.version>
+    <jackson.version>2.23.1</jackson.version>
+    <jimfs.version>1.3.2</jimfs.version>
     <junit.version>6.1.3</junit.version>
-    <kubernetes-model.version>7.4.0</kubernetes-model.version>
-    <parquet.version>1.17.1</parquet.version>
-    <rocksdb.version>11.8.1</rocksdb.version>
-    <sqlite.version>3.53.4.0</sqlite.version>
+    <kubernetes-model.version>8.0.0</kubernetes-model.version>
+    <parquet.version>1.18.2</parquet.version>
+    <rocksdb.version>11.14.0</rocksdb.version>
+    <sqlite.version>3.55.0.0</sqlite.version>
 
     <!-- build -->
     <commonmark.version>0.33.0</commonmark.version>
+    <!-- Newer releases do not run on Java 17. -->
     <errorprone.version>2.42.0</errorprone.version>
-    <nullaway.version>0.14.3</nullaway.version>
+    <nullaway.version>0.14.4</nullaway.version>
     <palantir-java-format.version>2.103.0</palantir-java-format.version>
     <protoc.version>3.25.9</protoc.version>
 
-    <build-helper-maven-plugin.version>3.6.2</build-helper-maven-plugin.version>
+    <build-helper-maven-plugin.version>3.9.1</build-helper-maven-plugin.version>
     <maven-antrun-plugin.version>3.2.0</maven-antrun-plugin.version>
-    <maven-assembly-plugin.version>3.7.1</maven-assembly-plugin.version>
+    <maven-assembly-plugin.version>3.8.0</maven-assembly-plugin.version>
     <maven-clean-plugin.version>3.5.0</maven-clean-plugin.version>
     <maven-dependency-plugin.version>3.11.0</maven-dependency-plugin.version>
     <maven-compiler-plugin.version>3.16.0</maven-compiler-plugin.version>
     <maven-deploy-plugin.version>3.2.0</maven-deploy-plugin.version>
-    <maven-enforcer-plugin.version>3.7.0</maven-enforcer-plugin.version>
+    <maven-enforcer-plugin.version>3.8.0</maven-enforcer-plugin.version>
     <maven-gpg-plugin.version>3.2.8</maven-gpg-plugin.version>
     <maven-install-plugin.version>3.2.0</maven-install-plugin.version>
     <maven-jar-plugin.version>3.5.1</maven-jar-plugin.version>
     <maven-javadoc-plugin.version>3.12.0</maven-javadoc-plugin.version>
     <maven-resources-plugin.version>3.5.0</maven-resources-plugin.version>
     <maven-site-plugin.version>3.22.0</maven-site-plugin.version>
-    <maven-source-plugin.version>3.4.0</maven-source-plugin.version>
-    <maven-surefire.version>3.6.1</maven-surefire.version>
+    <maven-source-plugin.version>3.5.0</maven-source-plugin.version>
+    <maven-surefire.version>3.7.0</maven-surefire.version>
     <cyclonedx-maven-plugin.version>2.9.3</cyclonedx-maven-plugin.version>
-    <exec-maven-plugin.version>3.6.4</exec-maven-plugin.version>
-    <!-- Newer releases do not run on Maven 3.8. -->
-    <flatten-maven-plugin.version>1.8.0</flatten-maven-plugin.version>
-    <japicmp-maven-plugin.version>0.27.0</japicmp-maven-plugin.version>
-    <jacoco-maven-plugin.version>0.8.15</jacoco-maven-plugin.version>
+    <exec-maven-plugin.version>3.8.1</exec-maven-plugin.version>
+    <flatten-maven-plugin.version>1.10.2</flatten-maven-plugin.version>
+    <japicmp-maven-plugin.version>1.1.0</japicmp-maven-plugin.version>
+    <jacoco-maven-plugin.version>0.8.16</jacoco-maven-plugin.version>
     <pitest-maven.version>1.30.2</pitest-maven.version>
     <pitest-junit5-plugin.version>1.2.3</pitest-junit5-plugin.version>
-    <protobuf-maven-plugin.version>3.10.3</protobuf-maven-plugin.version>
-    <spotless-maven-plugin.version>3.11.0</spotless-maven-plugin.version>
+    <protobuf-maven-plugin.version>5.1.14</protobuf-maven-plugin.version>
+    <spotless-maven-plugin.version>3.12.0</spotless-maven-plugin.version>
 
     <!-- Seconds until a test process that hangs fails the build. -->
     <surefire.timeout>1500</surefire.timeout>
@@ -603,7 +604,7 @@
                 <goal>generate</goal>
               </goals>
               <configuration>
-                <protocVersion>${protoc.version}</protocVersion>
+                <protoc>${protoc.version}</protoc>
                 <sourceDirectories>
                   <sourceDirectory>${proto.directory}</sourceDirectory>
                 </sourceDirectories>
@@ -674,7 +675,7 @@
                   <version>[17,)</version>
                 </requireJavaVersion>
                 <requireMavenVersion>
-                  <version>[3.8,)</version>
+                  <version>[3.10,)</version>
                 </requireMavenVersion>
                 <banDuplicatePomDependencyVersions />
                 <dependencyConvergence />

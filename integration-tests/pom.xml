@@ -427,9 +427,6 @@
     <profile>
       <!-- Runs S3ClientsIT. docs/internals/campaigns.md has the command. -->
       <id>s3-clients</id>
-      <properties>
-        <aws-sdk.version>2.59.7</aws-sdk.version>
-      </properties>
       <dependencies>
         <dependency>
           <groupId>org.apache.hadoop</groupId>
@@ -446,7 +443,7 @@
         <dependency>
           <groupId>org.apache.commons</groupId>
           <artifactId>commons-lang3</artifactId>
-          <version>3.20.0</version>
+          <version>3.22.0</version>
           <scope>test</scope>
         </dependency>
         <!-- S3A depends on a bundle of the SDKs for all of Amazon's services. The modules below replace it. -->

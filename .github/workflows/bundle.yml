@@ -21,7 +21,15 @@ jobs:
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
-          java-version: 17
+          java-version: 25
+
+      # The runner has an older Maven. Outside the project, it can fetch the one that the build requires.
+      - name: Install Maven
+        working-directory: ${{ runner.temp }}
+        run: |
+          mvn -B -ntp -q dependency:copy -Dartifact=org.apache.maven:apache-maven:3.10.3:tar.gz:bin -DoutputDirectory=.
+          tar -xzf apache-maven-3.10.3-bin.tar.gz
+          echo "$PWD/apache-maven-3.10.3/bin" >> "$GITHUB_PATH"
 
       - name: Check the tag and the owner's properties
         run: |

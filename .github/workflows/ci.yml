@@ -44,6 +44,14 @@ jobs:
           java-version: ${{ matrix.jdk }}
           cache: maven
 
+      # The runner has an older Maven. Outside the project, it can fetch the one that the build requires.
+      - name: Install Maven
+        working-directory: ${{ runner.temp }}
+        run: |
+          mvn -B -ntp -q dependency:copy -Dartifact=org.apache.maven:apache-maven:3.10.3:tar.gz:bin -DoutputDirectory=.
+          tar -xzf apache-maven-3.10.3-bin.tar.gz
+          echo "$PWD/apache-maven-3.10.3/bin" >> "$GITHUB_PATH"
+
       - name: Cache the jar of the last release
         if: matrix.stage == 'integration'
         uses: actions/cache@v5
