@@ -73,12 +73,13 @@
     <aws-sdk.version>2.61.10</aws-sdk.version>
     <duckdb.version>2.0.1.0</duckdb.version>
     <hadoop.version>3.5.0</hadoop.version>
-    <jackson.version>2.23.1</jackson.version>
+    <jackson.version>3.3.1</jackson.version>
     <jimfs.version>1.3.2</jimfs.version>
     <junit.version>6.1.3</junit.version>
     <kubernetes-model.version>8.0.0</kubernetes-model.version>
     <parquet.version>1.18.2</parquet.version>
     <rocksdb.version>11.14.0</rocksdb.version>
+    <snakeyaml.version>2.7</snakeyaml.version>
     <sqlite.version>3.55.0.0</sqlite.version>
 
     <!-- build -->
@@ -292,9 +293,16 @@
         <version>${awaitility.version}</version>
       </dependency>
       <dependency>
-        <groupId>com.fasterxml.jackson.dataformat</groupId>
-        <artifactId>jackson-dataformat-yaml</artifactId>
+        <groupId>tools.jackson</groupId>
+        <artifactId>jackson-bom</artifactId>
         <version>${jackson.version}</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+      <dependency>
+        <groupId>org.yaml</groupId>
+        <artifactId>snakeyaml</artifactId>
+        <version>${snakeyaml.version}</version>
       </dependency>
       <dependency>
         <groupId>io.fabric8</groupId>

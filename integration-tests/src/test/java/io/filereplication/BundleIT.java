@@ -2,8 +2,6 @@ package io.filereplication;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.nio.file.FileSystem;
 import java.nio.file.FileSystems;
@@ -32,6 +30,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.w3c.dom.Node;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.ObjectMapper;
 
 /**
  * Builds the bundle for Maven Central in a copy of the sources, with a throw-away key, and checks it. It needs
@@ -159,15 +159,15 @@ class BundleIT {
         JsonNode sbom = sbom(library);
         Map<String, JsonNode> components = index(sbom.get("components"), "name");
 
-        assertThat(sbom.get("bomFormat").asText()).isEqualTo("CycloneDX");
-        assertThat(sbom.at("/metadata/component/purl").asText())
+        assertThat(sbom.get("bomFormat").asString()).isEqualTo("CycloneDX");
+        assertThat(sbom.at("/metadata/component/purl").asString())
                 .isEqualTo("pkg:maven/" + group + "/" + library + "@" + version + "?type=jar");
-        assertThat(sbom.at("/metadata/component/externalReferences").findValuesAsText("url"))
+        assertThat(sbom.at("/metadata/component/externalReferences").findValuesAsString("url"))
                 .contains(OWNER.get("publish.url"), OWNER.get("publish.source"), OWNER.get("publish.security"));
         assertThat(components).containsKey("bcprov-jdk18on");
         dependencies(file(library, ".pom"))
                 .forEach((name, use) -> assertThat(
-                                components.get(name).path("scope").asText())
+                                components.get(name).path("scope").asString())
                         .as(name)
                         .isEqualTo(use.isOptional() ? "optional" : "required"));
         assertThat(sbom.toString()).doesNotContain("${", "junit", "test-jar");
@@ -180,7 +180,7 @@ class BundleIT {
         assertThat(index(core.get("hashes"), "alg")
                         .get("SHA-256")
                         .get("content")
-                        .asText())
+                        .asString())
                 .isEqualTo(digest("SHA-256", file("replication-core", ".jar")));
     }
 
@@ -227,7 +227,7 @@ class BundleIT {
 
     private static Map<String, JsonNode> index(JsonNode array, String key) {
         Map<String, JsonNode> items = new TreeMap<>();
-        array.forEach(item -> items.put(item.get(key).asText(), item));
+        array.forEach(item -> items.put(item.get(key).asString(), item));
         return items;
     }
 

@@ -2,8 +2,6 @@ package io.filereplication.deploy;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -13,6 +11,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.yaml.snakeyaml.Yaml;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.ObjectMapper;
 
 /** docs/deploy/compose.yaml, and the tag of the image in all files that name it. */
 class ComposeFileTest {
@@ -39,14 +39,14 @@ class ComposeFileTest {
         for (String node : NODES) {
             JsonNode service = service(node);
 
-            assertThat(service.path("hostname").asText()).isEqualTo(node);
+            assertThat(service.path("hostname").asString()).isEqualTo(node);
             assertThat(service.path("command"))
-                    .map(JsonNode::asText)
+                    .map(JsonNode::asString)
                     .containsAll(NODES.stream()
                             .map(peer -> "--peer=" + peer + "=" + peer + ":6001:6002")
                             .toList());
             assertThat(service.path("volumes"))
-                    .map(JsonNode::asText)
+                    .map(JsonNode::asString)
                     .containsExactly(node + ":/data", "secrets:/secrets:ro");
         }
     }
@@ -56,7 +56,7 @@ class ComposeFileTest {
         for (String node : NODES) {
             assertThat(service(node).path("ports"))
                     .isNotEmpty()
-                    .allMatch(port -> port.asText().startsWith("127.0.0.1:"));
+                    .allMatch(port -> port.asString().startsWith("127.0.0.1:"));
         }
     }
 

@@ -2,9 +2,6 @@ package io.filereplication.deploy;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.fasterxml.jackson.databind.ObjectMapper;
-import com.fasterxml.jackson.databind.node.ArrayNode;
-import com.fasterxml.jackson.databind.node.ObjectNode;
 import io.filereplication.metrics.Catalogue;
 import io.filereplication.metrics.Metric;
 import io.filereplication.metrics.PrometheusText;
@@ -13,6 +10,9 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.Test;
+import tools.jackson.databind.ObjectMapper;
+import tools.jackson.databind.node.ArrayNode;
+import tools.jackson.databind.node.ObjectNode;
 
 /** docs/deploy/grafana.json is written from the list of metrics. */
 class GrafanaDashboardTest {

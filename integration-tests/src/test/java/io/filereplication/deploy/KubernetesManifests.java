@@ -1,12 +1,5 @@
 package io.filereplication.deploy;
 
-import com.fasterxml.jackson.databind.DeserializationFeature;
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.MappingIterator;
-import com.fasterxml.jackson.databind.ObjectMapper;
-import com.fasterxml.jackson.databind.introspect.Annotated;
-import com.fasterxml.jackson.databind.introspect.JacksonAnnotationIntrospector;
-import com.fasterxml.jackson.dataformat.yaml.YAMLFactory;
 import io.fabric8.kubernetes.api.model.Container;
 import io.fabric8.kubernetes.api.model.HasMetadata;
 import io.fabric8.kubernetes.api.model.Service;
@@ -14,10 +7,18 @@ import io.fabric8.kubernetes.api.model.apps.StatefulSet;
 import io.fabric8.kubernetes.api.model.networking.v1.NetworkPolicy;
 import io.fabric8.kubernetes.api.model.policy.v1.PodDisruptionBudget;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import org.yaml.snakeyaml.Yaml;
+import tools.jackson.databind.DeserializationFeature;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.cfg.MapperConfig;
+import tools.jackson.databind.introspect.Annotated;
+import tools.jackson.databind.introspect.JacksonAnnotationIntrospector;
+import tools.jackson.databind.json.JsonMapper;
 
 /** The objects of docs/deploy/kubernetes.yaml. A field that Kubernetes does not know is an error. */
 final class KubernetesManifests {
@@ -31,19 +32,18 @@ final class KubernetesManifests {
 
     private KubernetesManifests() {}
 
+    /** Like Kubernetes, SnakeYAML reads YAML 1.1, in which a leading zero makes a number octal. */
     static KubernetesManifests read(Path file) throws IOException {
-        ObjectMapper mapper = new ObjectMapper(new YAMLFactory())
+        JsonMapper mapper = JsonMapper.builder()
                 .enable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
-                .setAnnotationIntrospector(new Strict());
+                .annotationIntrospector(new Strict())
+                .build();
         KubernetesManifests manifests = new KubernetesManifests();
-        try (MappingIterator<JsonNode> documents =
-                mapper.readerFor(JsonNode.class).readValues(file.toFile())) {
-            while (documents.hasNext()) {
-                JsonNode document = documents.next();
-                String kind = document.path("apiVersion").asText() + "/"
-                        + document.path("kind").asText();
-                manifests.objects.add(mapper.treeToValue(document, KINDS.get(kind)));
-            }
+        for (Object parsed : new Yaml().loadAll(Files.readString(file))) {
+            JsonNode document = mapper.valueToTree(parsed);
+            String kind = document.path("apiVersion").asString() + "/"
+                    + document.path("kind").asString();
+            manifests.objects.add(mapper.treeToValue(document, KINDS.get(kind)));
         }
         return manifests;
     }
@@ -70,7 +70,7 @@ final class KubernetesManifests {
         private static final long serialVersionUID = 1L;
 
         @Override
-        public Boolean hasAnySetter(Annotated annotated) {
+        public Boolean hasAnySetter(MapperConfig<?> config, Annotated annotated) {
             return false;
         }
     }
