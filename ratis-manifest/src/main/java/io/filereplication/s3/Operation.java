@@ -71,12 +71,12 @@ enum Operation {
     /**
      * The {@code x-amz-} headers that a write may have. Any other may ask for something that we would silently omit.
      */
-    private static final Pattern SUPPORTED =
-            Pattern.compile("x-amz-(meta-.*|algorithm|credential|date|expires|signature"
+    private static final Pattern SUPPORTED = Pattern.compile(
+            "x-amz-(meta-.*|algorithm|credential|date|expires|signature"
                     + "|signedheaders|security-token|content-sha256|decoded-content-length|trailer|sdk-checksum-algorithm"
                     + "|checksum-(algorithm|type|mode|crc32|crc32c|crc64nvme|sha1|sha256)|mp-object-size|metadata-directive"
                     + "|tagging-directive|copy-source(-range|-if-match|-if-none-match|-if-modified-since|-if-unmodified-since)?"
-                    + "|user-agent|api-version|request-payer|te|bypass-governance-retention)");
+                    + "|object-annotation-directive|user-agent|api-version|request-payer|te|bypass-governance-retention)");
     /** Headers that are supported with one value, which asks for nothing. */
     private static final Map<String, String> DEFAULTS = Map.of(
             "x-amz-storage-class", "STANDARD",
