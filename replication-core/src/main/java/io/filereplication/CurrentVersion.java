@@ -51,7 +51,7 @@ public final class CurrentVersion {
     /** Opens the file when {@code current} has completed, which means that the manifest has all earlier commits. */
     public OpenFile openAfter(CompletableFuture<?> current) throws IOException, StorageException, InterruptedException {
         try {
-            var unused = await(current, nanosLeft());
+            var _ = await(current, nanosLeft());
         } catch (TimeoutException e) {
             throw new StorageException(
                     StorageException.Kind.BUSY,

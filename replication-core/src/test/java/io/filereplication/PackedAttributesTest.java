@@ -21,7 +21,7 @@ class PackedAttributesTest {
                 .collect(Collectors.joining());
         for (int i = 0; i < 500; i++) {
             SortedMap<String, String> tree = new TreeMap<>(Map.of("long", "f".repeat(Attributes.MAX_VALUE_BYTES)));
-            random.ints(random.nextInt(5)).forEach(unused -> tree.put("k" + text.get(), text.get()));
+            random.ints(random.nextInt(5)).forEach(_ -> tree.put("k" + text.get(), text.get()));
 
             Attributes attributes = Attributes.unpack(Attributes.of(tree).packed());
 

@@ -235,7 +235,7 @@ final class Alternatives implements AutoCloseable {
 
     private double seconds(List<String> command) throws IOException, InterruptedException {
         long began = System.nanoTime();
-        String unused = workspace.run(command, null, TIMEOUT);
+        var _ = workspace.run(command, null, TIMEOUT);
         return (System.nanoTime() - began) / 1e9;
     }
 

@@ -157,7 +157,7 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
 
     private Side measure(Cluster cluster) throws Exception {
         cluster.growTo(groups() / 2);
-        var unused = cluster.restart(List.of()); // Both counts of the threads follow a restart.
+        var _ = cluster.restart(List.of()); // Both counts of the threads follow a restart.
         double fewThreads = cluster.settledThreads();
 
         cluster.growTo(groups());
@@ -227,7 +227,7 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
 
         void growTo(int count) throws Exception {
             while (groups < factor * count) {
-                var unused = mean("add " + groups++);
+                var _ = mean("add " + groups++);
             }
             if (!awaitNone("unready", () -> {})) {
                 throw new IOException("The new groups are not ready after " + MAX_WAIT);

@@ -57,7 +57,7 @@ final class CommitProbe {
             for (long left = due - System.nanoTime(); left > 0; left = due - System.nanoTime()) {
                 LockSupport.parkNanos(left);
             }
-            var unused = commit().whenComplete((result, failure) -> {
+            var _ = commit().whenComplete((result, failure) -> {
                 // A failed commit counts as an infinite latency, so that the result shows it.
                 latencies[number] = failure == null ? System.nanoTime() - due : Long.MAX_VALUE;
                 completed.incrementAndGet();

@@ -40,7 +40,7 @@ final class CommitsDuringCatchUp {
         try (NodeGroup nodes = NodeGroup.start(workspace, directory, NODES)) {
             // This node only votes. The other one pulls.
             nodes.others().get(1).pause();
-            Commits unused = measure(nodes, sources);
+            var _ = measure(nodes, sources);
             Runs<Commits> runs = Runs.of(quick ? 1 : 3, quick ? 1 : 5, () -> measure(nodes, sources));
             report.addMeasured(
                     commit + "_p99_during_catch_up_vs_idle",

@@ -52,7 +52,7 @@ final class DistanceBenchmark {
                 List<ChildNode> nodes = Stream.concat(Stream.of(group.leader()), group.others().stream())
                         .sorted((one, other) -> group.numberOf(one) - group.numberOf(other))
                         .toList();
-                double unused = crossings(nodes, directory.resolve("warm-up"));
+                var _ = crossings(nodes, directory.resolve("warm-up"));
                 TimeUnit.SECONDS.sleep(SETTLING_SECONDS);
                 List<Double> crossings = new ArrayList<>();
                 for (int i = 0; i < 5; i++) {
@@ -71,7 +71,7 @@ final class DistanceBenchmark {
     private double crossings(List<ChildNode> nodes, Path source) throws IOException {
         FileTree.write(source, fileBytes);
         long before = crossedBytes(nodes);
-        var unused = nodes.get(0).submit(source.getFileName().toString(), source, nodes.size() / 2 + 1);
+        var _ = nodes.get(0).submit(source.getFileName().toString(), source, nodes.size() / 2 + 1);
         for (ChildNode node : nodes) {
             long unusedNanos = node.publishedNanos(1);
         }

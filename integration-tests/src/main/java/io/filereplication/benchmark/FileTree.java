@@ -118,7 +118,7 @@ record FileTree(int files, LongUnaryOperator size) {
                 }
                 left -= part.remaining();
                 while (part.hasRemaining()) {
-                    int unused = out.write(part);
+                    var _ = out.write(part);
                 }
             }
         }

@@ -188,7 +188,7 @@ final class IngestBenchmark {
         Deadline deadline = new Deadline(System::nanoTime, settings.warmUp());
         for (int i = 0; !deadline.isOver() && groups.containsKey(side); i++) {
             boolean isStream = groups.containsKey(Side.STREAM) && i % 2 == 1;
-            var unused = write(side, WARM_UP_LOADS.get(i % WARM_UP_LOADS.size()), SHORT_TURN, isStream);
+            var _ = write(side, WARM_UP_LOADS.get(i % WARM_UP_LOADS.size()), SHORT_TURN, isStream);
         }
     }
 

@@ -126,7 +126,7 @@ final class IngestFaults {
                 case DEAD -> group.restart(position);
             }
             group.awaitReady();
-            int unused = writing.awaitFiles();
+            var _ = writing.awaitFiles();
             return new Sample(copiesBefore, latency);
         }
 

@@ -196,7 +196,7 @@ final class IngestGroup {
 
     void signal(int number, String signal) throws IOException, InterruptedException {
         String command = "kill -" + signal + " " + servers.get(number).pid();
-        String unused = workspace.run(List.of("sh", "-c", command), null, TIMEOUT);
+        var _ = workspace.run(List.of("sh", "-c", command), null, TIMEOUT);
     }
 
     void kill(int number) throws InterruptedException {

@@ -69,7 +69,7 @@ final class LatencyBenchmark {
                 CounterGroup counters = new CounterGroup(workspace, directory, NODES)) {
             Path source = directory.resolve("source");
             FileTree.write(source, FILE_BYTES);
-            Latencies unused = sample(nodes, counters, source, quick ? 300 : 1_500);
+            var _ = sample(nodes, counters, source, quick ? 300 : 1_500);
             Runs<Latencies> runs = Runs.of(quick ? 2 : 5, quick ? 2 : 10, () -> sample(nodes, counters, source, 300));
             report.addMeasured(
                     "published_over_commit_p50", "ratio", "<= 2.3", runs, l -> l.published50() / l.committed50());
@@ -120,7 +120,7 @@ final class LatencyBenchmark {
             TimeUnit.MILLISECONDS.sleep(PAUSE_MILLIS);
             ChildNode.Submitted one = submit(nodes, source, 1);
             oneCopy[i] = one.doneNanos() - one.begunNanos();
-            long unused = publishedNanos(nodes);
+            var _ = publishedNanos(nodes);
             TimeUnit.MILLISECONDS.sleep(PAUSE_MILLIS);
         }
         return new Latencies(

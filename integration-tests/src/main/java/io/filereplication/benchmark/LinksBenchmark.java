@@ -95,7 +95,7 @@ final class LinksBenchmark {
     private void measureSyncthing(ShapedNetwork network, int size) throws Exception {
         Path directory = workspace.inMemory("syncthing");
         try (SyncthingGroup group = new SyncthingGroup(workspace, network, directory, size)) {
-            double unused = group.spreadSeconds("warm-up", WARM_UP_BYTES);
+            var _ = group.spreadSeconds("warm-up", WARM_UP_BYTES);
             Runs<Double> run = Runs.of(1, 1, () -> group.spreadSeconds("file", settings.bytes()));
             report.addMeasured(
                     "syncthing_everywhere_" + size + "_nodes",
@@ -149,7 +149,7 @@ final class LinksBenchmark {
         }
 
         void warmUp() throws Exception {
-            Spread unused = new Put(WARM_UP_BYTES).await(nodes.others());
+            var _ = new Put(WARM_UP_BYTES).await(nodes.others());
         }
 
         void measure(Row row) throws Exception {
@@ -199,12 +199,12 @@ final class LinksBenchmark {
          */
         private double join() throws Exception {
             if (storedBytes < settings.bytes()) {
-                Spread unused = new Put(settings.bytes()).await(nodes.others());
+                var _ = new Put(settings.bytes()).await(nodes.others());
             }
             network.addHost((double) settings.mbit() * size);
             ChildNode member = nodes.newNode();
             member.pauseAtOnce();
-            long unused = nodes.joinAllNanos();
+            var _ = nodes.joinAllNanos();
             member.pause();
             long begun = member.resumeNanos();
             double seconds = (member.publishedNanos(files) - begun) / 1e9;
@@ -217,7 +217,7 @@ final class LinksBenchmark {
             Path source = newSource(settings.bytes());
             ChildNode.Submitted put =
                     origin.stream(source.getFileName().toString(), source, partBytes, settings.mbit(), atOnce);
-            long unused = lastPublishedNanos(nodes.others(), 1);
+            var _ = lastPublishedNanos(nodes.others(), 1);
             Workspace.delete(source);
             return (put.doneNanos() - put.begunNanos()) / 1e9 / limitSeconds(settings.bytes());
         }
@@ -227,7 +227,7 @@ final class LinksBenchmark {
             CommitProbe.Latencies idle = idleCommits();
             Path source = newSource(settings.bytes());
             origin.beginCommits(COMMITS_PER_SECOND);
-            Spread unused = new Put(source, settings.bytes()).await(nodes.others());
+            var _ = new Put(source, settings.bytes()).await(nodes.others());
             return new Commits(idle, origin.endCommits());
         }
 
@@ -305,7 +305,7 @@ final class LinksBenchmark {
             }
 
             double changeSeconds = (origin.changedNanos() - begun) / 1e9;
-            long unused = lastPublishedNanos(nodes.others(), sources.size());
+            var _ = lastPublishedNanos(nodes.others(), sources.size());
             long sent = network.sentBytes(nodes.numberOf(origin)) - sentBefore;
             for (Path source : sources) {
                 Workspace.delete(source);
@@ -338,7 +338,7 @@ final class LinksBenchmark {
             network.limit(nodes.numberOf(slow), (double) settings.mbit() / SLOWER);
             Spread spread = put.await(without(slow));
             network.limit(nodes.numberOf(slow), settings.mbit());
-            long unused = slow.publishedNanos(1);
+            var _ = slow.publishedNanos(1);
             return spread.everywhere();
         }
 

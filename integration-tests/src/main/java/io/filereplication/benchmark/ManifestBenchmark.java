@@ -48,7 +48,7 @@ final class ManifestBenchmark {
         int count = quick ? 50_000 : 400_000;
         try (Registrations registrations = new Registrations(workspace.onDisk("registrations"))) {
             // Warm-up, so that the code is compiled.
-            double unused = registrations.perSecond(quick ? 50_000 : 200_000);
+            var _ = registrations.perSecond(quick ? 50_000 : 200_000);
             Runs<Double> runs = Runs.of(quick ? 2 : 5, quick ? 2 : 10, () -> registrations.perSecond(count));
             report.add(
                     Result.of("registrations_per_second", "1/s", ">= 50000 (stretch 80000)", runs.each(v -> v)), runs);
@@ -78,7 +78,7 @@ final class ManifestBenchmark {
 
     private void load() throws Exception {
         String file = workspace.onDisk("snapshot").resolve("snapshot").toString();
-        List<double[]> unused = probe("2g", "save", Long.toString(MILLION), file);
+        var _ = probe("2g", "save", Long.toString(MILLION), file);
         Runs<Double> runs = Runs.of(
                 quick ? 3 : 5,
                 quick ? 3 : 10,

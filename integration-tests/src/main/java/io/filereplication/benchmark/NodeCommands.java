@@ -5,7 +5,6 @@ import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.TreeResult;
-import io.filereplication.FileVersion;
 import io.filereplication.FollowedViews;
 import io.filereplication.NodeId;
 import io.filereplication.disk.Names;
@@ -118,7 +117,7 @@ final class NodeCommands {
                         Integer.parseInt(arguments.get(4)));
             case "s3" -> {
                 var address = new InetSocketAddress(arguments.get(0), Integer.parseInt(arguments.get(1)));
-                var unused = S3Endpoint.newBuilder(node.files(), address, Path.of(arguments.get(2)))
+                var _ = S3Endpoint.newBuilder(node.files(), address, Path.of(arguments.get(2)))
                         .setInsecure(true)
                         .start();
                 yield "ok";
@@ -139,7 +138,7 @@ final class NodeCommands {
             }
             case "pause" -> {
                 if (arguments.isEmpty()) {
-                    var unused = node.files().awaitCurrent().get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+                    var _ = node.files().awaitCurrent().get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
                 }
                 node.group().pausePulling();
                 yield "ok";
@@ -167,7 +166,7 @@ final class NodeCommands {
             puts.add(node.files().putAsync(FilePath.of(pairs.get(i)), Path.of(pairs.get(i + 1)), Attributes.NONE));
         }
         for (CompletableFuture<FileEntry> put : puts) {
-            FileVersion unused = put.get(TIMEOUT_SECONDS, TimeUnit.SECONDS).version();
+            var _ = put.get(TIMEOUT_SECONDS, TimeUnit.SECONDS).version();
         }
         return "ok";
     }
@@ -209,7 +208,7 @@ final class NodeCommands {
             }
             for (int i = 0; i < samples; i++) {
                 long begun = System.nanoTime();
-                String unused = put(List.of(prefix + "/file-" + i, source.toString()));
+                var _ = put(List.of(prefix + "/file-" + i, source.toString()));
                 nanos[i] = System.nanoTime() - begun;
             }
         } finally {
@@ -225,7 +224,7 @@ final class NodeCommands {
         List<String> paths =
                 IntStream.range(0, FILES_PER_GROUP).mapToObj(i -> prefix + i).toList();
         if (!isAtomic) {
-            String unused = put(paths.stream()
+            var _ = put(paths.stream()
                     .flatMap(path -> Stream.of(path, source.toString()))
                     .toList());
             return;
@@ -234,7 +233,7 @@ final class NodeCommands {
             for (String path : paths) {
                 change.put(FilePath.of(path), source, Attributes.NONE);
             }
-            List<FileEntry> unused = change.commit();
+            var _ = change.commit();
         }
     }
 
@@ -269,7 +268,7 @@ final class NodeCommands {
             try (FileChange change = node.files().change()) {
                 change.concatenate(FilePath.of(path), parts, Attributes.NONE);
                 parts.forEach(part -> change.delete(part.path()));
-                List<FileEntry> unused = change.commit();
+                var _ = change.commit();
             }
         }
         return begun + " " + System.nanoTime();
@@ -286,7 +285,7 @@ final class NodeCommands {
                         begun + (long) (ShapedNetwork.secondsFor(sent, mbit) * 1e9) - System.nanoTime());
                 file.write(ByteBuffer.wrap(piece));
             }
-            var unused = file.finish(Attributes.NONE);
+            var _ = file.finish(Attributes.NONE);
             return change.commit().get(0);
         }
     }
@@ -325,7 +324,7 @@ final class NodeCommands {
                 page = page(prefix, page.get(page.size() - 1).path(), perChange)) {
             try (FileChange change = node.files().change()) {
                 page.forEach(entry -> change.delete(entry.path()));
-                List<FileEntry> unused = change.commitAsync().get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+                var _ = change.commitAsync().get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
             }
         }
         return "ok";

@@ -73,7 +73,7 @@ final class NodeGroup implements AutoCloseable {
         node.end();
         ChildNode restarted = node.again();
         nodes.set(nodes.indexOf(node), restarted);
-        MemoryPeaks.Peaks unused = restarted.memoryPeaks(); // waits until the node has started
+        var _ = restarted.memoryPeaks(); // waits until the node has started
     }
 
     /** All nodes except the leader, in the order of their start. */
@@ -89,7 +89,7 @@ final class NodeGroup implements AutoCloseable {
     /** Starts a node without files and without a group, and waits until it listens. */
     ChildNode newNode() throws IOException {
         ChildNode node = add(hosts.peer(nodes.size()), List.of());
-        MemoryPeaks.Peaks unused = node.memoryPeaks();
+        var _ = node.memoryPeaks();
         return node;
     }
 
@@ -101,7 +101,7 @@ final class NodeGroup implements AutoCloseable {
     /** Removes the node that joined last from the group, and ends its process. */
     void remove(ChildNode node) throws IOException, InterruptedException {
         nodes.remove(node);
-        long unused = joinAllNanos();
+        var _ = joinAllNanos();
         node.end();
     }
 

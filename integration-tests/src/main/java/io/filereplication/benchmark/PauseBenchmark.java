@@ -85,7 +85,7 @@ final class PauseBenchmark {
             fill(nodes, "warm", deletedFiles);
             fill(nodes, "small", deletedFiles);
             fill(nodes, "large", 10 * deletedFiles);
-            Delete unused = delete(nodes, "warm");
+            var _ = delete(nodes, "warm");
             return new Sizes<>(delete(nodes, "small"), delete(nodes, "large"));
         } finally {
             Workspace.delete(directory);
@@ -95,7 +95,7 @@ final class PauseBenchmark {
     private static void fill(NodeGroup nodes, String prefix, int files) throws IOException {
         nodes.leader().pauses("fill", prefix + "/%d/%d", files, files / PUTS_PER_CHANGE, PUTS_PER_CHANGE);
         for (ChildNode other : nodes.others()) {
-            long unused = other.publishedNanos(files);
+            var _ = other.publishedNanos(files);
         }
     }
 

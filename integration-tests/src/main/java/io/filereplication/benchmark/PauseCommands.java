@@ -2,7 +2,6 @@ package io.filereplication.benchmark;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileChange;
-import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.disk.Names;
 import io.filereplication.plugin.FileReplicationNode;
@@ -84,7 +83,7 @@ final class PauseCommands {
             long longest = 0;
             do {
                 long begun = System.nanoTime();
-                FileEntry unused = node.files()
+                var _ = node.files()
                         .put(FilePath.of("beside/" + numbers.incrementAndGet()), newBytes(), Attributes.NONE);
                 longest = Math.max(longest, System.nanoTime() - begun);
                 TimeUnit.MILLISECONDS.sleep(PUT_INTERVAL_MILLIS);
@@ -116,7 +115,7 @@ final class PauseCommands {
             for (String path : paths.toList()) {
                 change.put(FilePath.of(path), newBytes(), attributes);
             }
-            List<FileEntry> unused = change.commit();
+            var _ = change.commit();
         }
     }
 
@@ -135,7 +134,7 @@ final class PauseCommands {
     }
 
     private void empty(String path) throws Exception {
-        var unused = node.files().delete(FilePath.of(path));
+        var _ = node.files().delete(FilePath.of(path));
         if (!node.files().emptyTrash(path).get(0).isComplete()) {
             throw new IOException(path + " is still in the trash");
         }

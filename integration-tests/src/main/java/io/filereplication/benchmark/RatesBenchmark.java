@@ -73,7 +73,7 @@ record RatesBenchmark(Workspace workspace, Report report, boolean quick) {
 
     /** One node, so that its own costs make up as much of a request as possible. */
     private S3Workload start(S3Servers servers, Path jar) throws Exception {
-        String unused = new S3Stores(workspace, servers).fr(jar, 1, "");
+        var _ = new S3Stores(workspace, servers).fr(jar, 1, "");
         servers.awaitBucket();
         return new S3Workload(servers, 500);
     }
@@ -83,7 +83,7 @@ record RatesBenchmark(Workspace workspace, Report report, boolean quick) {
         S3Content medium = S3Content.fresh(MEDIUM_BYTES);
         for (S3Workload build : new S3Workload[] {builds.ours(), builds.released()}) {
             build.fill();
-            long unused = build.put(large, LARGE) + build.put(medium, MEDIUM);
+            var _ = build.put(large, LARGE) + build.put(medium, MEDIUM);
         }
         compare("get_64m", ">= 0.8", builds, timed((build, goesOn) -> build.getAgain(1, large, LARGE, goesOn)));
         compare("range_1m", ">= 0.8", builds, ranges(large, S3Workload.RANGE_BYTES));
@@ -183,7 +183,7 @@ record RatesBenchmark(Workspace workspace, Report report, boolean quick) {
             return (ours + load.rate(builds.ours())) / released;
         };
         int rounds = quick ? 1 : 5;
-        Runs<Double> unused = Runs.of(rounds, rounds, round);
+        var _ = Runs.of(rounds, rounds, round);
         report.addMeasured(name + "_vs_released", "ratio", aim, Runs.of(rounds, rounds, round), ratio -> ratio);
     }
 }

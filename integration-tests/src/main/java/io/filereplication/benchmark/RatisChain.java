@@ -216,7 +216,7 @@ final class RatisChain implements IngestMain.Server {
         @Override
         public void close() throws IOException {
             try (out) {
-                var unused = digest.digest();
+                var _ = digest.digest();
                 out.force(false);
             }
             Files.move(partial, files.resolve(name), StandardCopyOption.ATOMIC_MOVE);

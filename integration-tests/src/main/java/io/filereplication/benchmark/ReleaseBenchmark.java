@@ -86,7 +86,7 @@ record ReleaseBenchmark(Workspace workspace, Report report, boolean quick) {
         int half = quick ? 1 : row.rounds / 2;
         Times started = Times.of(ours, released);
         for (int i = 0; i < half; i++) {
-            Round unused = round(ours, released);
+            var _ = round(ours, released);
         }
         Runs<Round> warm = Runs.of(half, half, () -> round(ours, released));
         TimeUnit.SECONDS.sleep(quick ? 0 : LATE_WORK.toSeconds());
@@ -161,7 +161,7 @@ record ReleaseBenchmark(Workspace workspace, Report report, boolean quick) {
         /** Lone puts with a quorum of copies and with one copy, and then concurrent puts. */
         void puts() throws IOException, InterruptedException {
             for (int i = 0; i < LONE_PUTS / divisor; i++) {
-                ChildNode.Submitted unused = nodes.leader().submit(nextPath(), source, 1 + i % 2);
+                var _ = nodes.leader().submit(nextPath(), source, 1 + i % 2);
                 awaitPublished(1);
                 TimeUnit.MILLISECONDS.sleep(LatencyBenchmark.PAUSE_MILLIS);
             }
@@ -198,7 +198,7 @@ record ReleaseBenchmark(Workspace workspace, Report report, boolean quick) {
 
         private void awaitPublished(int files) throws IOException {
             for (ChildNode node : nodes.others()) {
-                long unused = node.publishedNanos(files);
+                var _ = node.publishedNanos(files);
             }
         }
     }

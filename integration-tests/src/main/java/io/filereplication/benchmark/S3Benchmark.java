@@ -129,7 +129,7 @@ final class S3Benchmark {
 
     private void collect(String name, String unit, String goal, double value) {
         if (Double.isFinite(value)) {
-            values.computeIfAbsent(new Name("s3_" + name, unit, goal), unused -> new ArrayList<>())
+            values.computeIfAbsent(new Name("s3_" + name, unit, goal), _ -> new ArrayList<>())
                     .add(value);
         }
     }
@@ -346,7 +346,7 @@ final class S3Benchmark {
         private void add(Figure figure, Cost cost) {
             String name = name(figure) + "_" + name(store);
             double amount = cost.amount() / figure.divisor;
-            speeds.computeIfAbsent(figure, unused -> new EnumMap<>(Store.class)).put(store, amount / cost.seconds());
+            speeds.computeIfAbsent(figure, _ -> new EnumMap<>(Store.class)).put(store, amount / cost.seconds());
             collect(name, figure.unit + "/s", "", amount / cost.seconds());
             collect(name + "_cpu", "us/" + figure.unit, "", cost.cpuSeconds() * 1e6 / amount);
         }

@@ -73,7 +73,7 @@ final class S3LinksBenchmark {
             for (int i = 0; i < NODES; i++) {
                 all.get(i).serveS3(hosts.get(i), S3LinksMain.PORT, keys);
             }
-            String unused = client.send("bucket");
+            var _ = client.send("bucket");
             awaitMembers(nodes); // the bucket's marker
             for (Row row : ROWS.subList(0, 2)) {
                 Upload unusedWarmUp = upload(network, nodes, client, row, Math.min(mib, MAX_WARM_UP_MIB));
@@ -114,7 +114,7 @@ final class S3LinksBenchmark {
 
     private static void awaitMembers(NodeGroup nodes) throws IOException {
         for (ChildNode member : nodes.others()) {
-            long unused = member.publishedNanos(1);
+            var _ = member.publishedNanos(1);
         }
     }
 }

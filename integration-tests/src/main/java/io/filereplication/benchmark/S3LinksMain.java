@@ -58,7 +58,7 @@ final class S3LinksMain {
     private String upload(S3Content content, int partBytes, int connections, int nodes) throws Exception {
         long begun = System.nanoTime();
         if (partBytes == 0) {
-            String unused = put(0, content, OBJECT);
+            var _ = put(0, content, OBJECT);
             return secondsSince(begun) + " 0";
         }
         String upload = "uploadId="
@@ -80,7 +80,7 @@ final class S3LinksMain {
             threads.shutdown();
         }
         long sent = System.nanoTime();
-        var unused = call("POST", OBJECT + "?" + upload, list + "</CompleteMultipartUpload>");
+        var _ = call("POST", OBJECT + "?" + upload, list + "</CompleteMultipartUpload>");
         return secondsSince(begun) + " " + secondsSince(sent);
     }
 

@@ -104,7 +104,7 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
     /** Returns when the wire has created its devices, which are numbered from w1. */
     private void startWire(int count, int mbit, Duration roundTrip) throws IOException, InterruptedException {
         String program = workspace.onDisk("wire").resolve("wire").toString();
-        String unused = workspace.run(List.of("gcc", "-O2", "-o", program, WIRE_SOURCE), null, TIMEOUT);
+        var _ = workspace.run(List.of("gcc", "-O2", "-o", program, WIRE_SOURCE), null, TIMEOUT);
         List<String> command = new ArrayList<>(enter(networkSwitch));
         command.addAll(List.of("nice", "-n", "-15", program)); // busy servers must not add to the delay
         Stream.of(count, mbit, roundTrip.toMillis(), 0).map(String::valueOf).forEach(command::add);
@@ -153,7 +153,7 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
     }
 
     private void run(Process holder, String command) throws IOException, InterruptedException {
-        String unused = workspace.run(
+        var _ = workspace.run(
                 Stream.concat(enter(holder).stream(), Stream.of(command.split(" ", -1)))
                         .toList(),
                 null,

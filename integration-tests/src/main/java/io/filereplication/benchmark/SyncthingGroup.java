@@ -56,7 +56,7 @@ final class SyncthingGroup implements AutoCloseable {
         StringBuilder shares = new StringBuilder();
         StringBuilder devices = new StringBuilder();
         for (int i = 0; i < size; i++) {
-            String unused = run(i, "syncthing", "generate", "--no-default-folder", "--home=" + home(i));
+            var _ = run(i, "syncthing", "generate", "--no-default-folder", "--home=" + home(i));
             String id = run(i, "syncthing", "--device-id", "--home=" + home(i)).trim();
             shares.append("<device id=\"" + id + "\"/>");
             devices.append(
@@ -101,7 +101,7 @@ final class SyncthingGroup implements AutoCloseable {
     double spreadSeconds(String name, long bytes) throws IOException, InterruptedException {
         FileTree.write(folder(0).resolve(name), bytes);
         long begun = System.nanoTime();
-        String unused = request(0, "POST", "db/scan?folder=files");
+        var _ = request(0, "POST", "db/scan?folder=files");
         for (int i = 1; i < size; i++) {
             Path copy = folder(i).resolve(name);
             await(copy.toString(), () -> Files.exists(copy));

@@ -28,7 +28,7 @@ record Taken(double seconds, double cpuSeconds) {
     /** @param bytes the amount of data that the task writes */
     static Taken of(long bytes, Timed timed) throws IOException, InterruptedException {
         // Earlier writes would otherwise reach the disk during the measured task.
-        int unused = new ProcessBuilder("sync").start().waitFor();
+        var _ = new ProcessBuilder("sync").start().waitFor();
         awaitIdle();
         takeMemory(bytes);
         CpuUse before = CpuUse.now();

@@ -54,7 +54,7 @@ final class ViewsBenchmark {
             Path source = directory.resolve("source");
             FileTree.write(source, 4_096);
             for (int i = 0; i < (quick ? 2 : 5); i++) {
-                Sample unused = sample(node, "small", files / 10, source);
+                var _ = sample(node, "small", files / 10, source);
             }
             Runs<Turn> runs = Runs.of(
                     3,
@@ -102,7 +102,7 @@ final class ViewsBenchmark {
         }
         nodes.leader().register(prefix);
         for (ChildNode other : nodes.others()) {
-            long unused = other.publishedNanos(count);
+            var _ = other.publishedNanos(count);
         }
     }
 

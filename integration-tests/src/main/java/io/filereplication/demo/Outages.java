@@ -52,7 +52,7 @@ final class Outages {
                 id,
                 Demo.TLS,
                 "--http",
-                httpAddresses.computeIfAbsent(id, unused -> "127.0.0.1:" + FreePorts.next()),
+                httpAddresses.computeIfAbsent(id, _ -> "127.0.0.1:" + FreePorts.next()),
                 "-Draft.server.log.purge.preservation.log.num=0",
                 "-Draft.server.log.segment.size.max=512",
                 "-Draft.server.log.preallocated.size=512");

@@ -210,7 +210,7 @@ class ProgressIT {
         cluster.await("n1 leads", () -> sick.leads(cluster.id()));
 
         toFollowers.forEach(port -> port.dropLargeRequests(true));
-        var unused = commitLargeEntry(sick, 12);
+        var _ = commitLargeEntry(sick, 12);
         cluster.await("n1 names the followers", () -> withoutEntries(sick).equals(List.of("n2", "n3")));
         put(cluster.member(2), "second");
         put(cluster.member(3), "third");
@@ -236,7 +236,7 @@ class ProgressIT {
             port.stallNewConnections();
             port.dropLargeRequests(true);
         }
-        var unused = commitLargeEntry(sick, 12);
+        var _ = commitLargeEntry(sick, 12);
 
         cluster.await("n1 names the followers", () -> withoutEntries(sick).equals(List.of("n2", "n3")));
         cluster.await("n1 gives way", () -> !sick.leads(cluster.id()));
@@ -254,7 +254,7 @@ class ProgressIT {
         }
 
         toFollowers.forEach(port -> port.dropLargeRequests(true));
-        var unused = commitLargeEntry(sick, 12);
+        var _ = commitLargeEntry(sick, 12);
 
         // After 10 s without a leader, the followers are no longer ready.
         cluster.await(
@@ -273,7 +273,7 @@ class ProgressIT {
         cluster.stop(3);
 
         toFollowers.get(0).dropLargeRequests(true);
-        var unused = commitLargeEntry(sick, 12);
+        var _ = commitLargeEntry(sick, 12);
         cluster.await("the connection to n2 stalls", () -> toFollowers.get(0).touched() > 0);
         toFollowers.get(1).dropLargeRequests(true);
         cluster.member(3).start(sick.division(cluster.id()).getGroup());

@@ -151,6 +151,6 @@ class ExpiryIT {
     }
 
     private void run(Documents.Block block, Map<String, Object> given) throws Exception {
-        var unused = Snippets.run(block, given, List.of(), Files.createTempDirectory(directory, "classes"));
+        var _ = Snippets.run(block, given, List.of(), Files.createTempDirectory(directory, "classes"));
     }
 }

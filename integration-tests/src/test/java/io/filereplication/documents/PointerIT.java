@@ -72,7 +72,7 @@ class PointerIT {
     /** Writes a version whose content is its name. */
     private void write(FileReplication files, String version) throws Exception {
         Path source = Files.writeString(directory.resolve("source"), version);
-        var unused = run("\"2026-11\"", version, Map.of("files", files, "source", source), List.of());
+        var _ = run("\"2026-11\"", version, Map.of("files", files, "source", source), List.of());
     }
 
     private Optional<Path> read(FileReplication files) throws Exception {

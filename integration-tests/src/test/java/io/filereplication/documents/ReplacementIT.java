@@ -73,7 +73,7 @@ class ReplacementIT {
         Files.writeString(source.resolve("common"), set);
         Files.writeString(source.resolve(set), set);
         try {
-            var unused = Snippets.run(
+            var _ = Snippets.run(
                     ExistingProgram.snippet("sales/_version"),
                     Map.of("files", files, "source", source),
                     List.of(),
@@ -90,7 +90,7 @@ class ReplacementIT {
         InvocationHandler handler = (proxy, method, arguments) -> {
             Object result = method.invoke(files, arguments);
             if (method.getName().equals(call)) {
-                var unused = action.call();
+                var _ = action.call();
             }
             return result;
         };

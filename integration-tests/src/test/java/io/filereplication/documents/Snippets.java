@@ -106,7 +106,7 @@ final class Snippets {
         String after = isFile ? "" : "\n}\n}\n";
         List<String> options =
                 List.of("-classpath", System.getProperty("java.class.path"), "-proc:none", "-d", output.toString());
-        boolean unused = COMPILER.getTask(
+        var _ = COMPILER.getTask(
                         null, FILES, diagnostics, options, null, List.of(new Source(before + block.text() + after)))
                 .call();
         long linesBefore = before.lines().count();

@@ -141,7 +141,7 @@ class StandInIT {
             var change = raft.setConfigurationAsync(
                     new SetConfigurationRequest(ClientId.randomId(), raft.getId(), id, 1, List.of(peer, other.peer)));
             await().atMost(TIMEOUT).until(() -> {
-                var unused = raft.submitClientRequestAsync(RaftClientRequest.newBuilder()
+                var _ = raft.submitClientRequestAsync(RaftClientRequest.newBuilder()
                         .setClientId(ClientId.randomId())
                         .setServerId(raft.getId())
                         .setGroupId(id)

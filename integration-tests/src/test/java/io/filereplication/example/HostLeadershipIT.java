@@ -118,13 +118,13 @@ class HostLeadershipIT {
 
             ports.subList(1, 3).forEach(port -> port.dropLargeRequests(true));
             for (RaftGroupId group : own) {
-                var unused = sick.server().submitClientRequestAsync(largeWrite(sick, group));
+                var _ = sick.server().submitClientRequestAsync(largeWrite(sick, group));
             }
             FileChange change = sick.plugin.group(cluster.id()).files().change();
             for (int i = 0; i < 12; i++) {
                 change.delete(FilePath.of(i + ("/" + "x".repeat(249)).repeat(4)));
             }
-            var unused = change.commitAsync();
+            var _ = change.commitAsync();
 
             // The election takes seconds, in which the other groups would have lost their leader too.
             cluster.await(

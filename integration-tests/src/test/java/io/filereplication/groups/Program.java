@@ -210,7 +210,7 @@ final class Program {
     private void work(Group group) {
         if (hasFiles) {
             MultiGroupServer writer = nextWriter(group);
-            var unused = background.submit(() -> put(writer, group));
+            var _ = background.submit(() -> put(writer, group));
         }
         write(group);
     }

@@ -79,7 +79,7 @@ final class Victim {
                 return true;
             });
         }
-        var unused = Executors.newSingleThreadScheduledExecutor()
+        var _ = Executors.newSingleThreadScheduledExecutor()
                 .scheduleWithFixedDelay(this::poll, 0, POLL_MILLIS, TimeUnit.MILLISECONDS);
     }
 

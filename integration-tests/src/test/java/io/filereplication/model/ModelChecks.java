@@ -206,7 +206,7 @@ final class ModelChecks {
     /** Ends rounds until {@code kept/} is empty, and {@code trash/} has no bytes that no user has lost. */
     void awaitCollected(int through) throws Exception {
         eventually(() -> {
-            long unused = nodes.group(through).endRound();
+            var _ = nodes.group(through).endRound();
             for (Node node : model.running()) {
                 nodes.files(node.number).awaitCurrent().get();
                 nodes.group(node.number).runCatchUp();

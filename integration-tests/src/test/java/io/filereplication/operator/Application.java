@@ -145,7 +145,7 @@ public final class Application {
                 e.printStackTrace();
                 started = CompletableFuture.failedFuture(e);
             }
-            var unused = started.whenComplete((result, failure) ->
+            var _ = started.whenComplete((result, failure) ->
                     send(new Reply(request.number(), result, failure == null ? null : failure.toString())));
         });
     }

@@ -161,7 +161,7 @@ final class Campaign {
         }
         check(cluster, promise, first);
         if (disturbed.isEmpty() && promise.keepsLog() && won.isPresent()) {
-            var unused = decide(raceToReplace(cluster, won.get()));
+            var _ = decide(raceToReplace(cluster, won.get()));
         }
     }
 

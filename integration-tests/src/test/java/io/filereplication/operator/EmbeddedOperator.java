@@ -109,12 +109,12 @@ final class EmbeddedOperator implements Cluster.Round {
     }
 
     private String write(int changes, int electionTimeouts) throws InterruptedException {
-        boolean unused = application.increment();
+        var _ = application.increment();
         return cluster.clients.write(changes, elections(electionTimeouts), () -> false);
     }
 
     private static void setPulling(Server server, boolean pulls) {
-        var unused = server.process().get(group -> {
+        var _ = server.process().get(group -> {
             if (pulls) {
                 group.resumePulling();
             } else {
@@ -143,7 +143,7 @@ final class EmbeddedOperator implements Cluster.Round {
             leader.flatMap(server -> ApplicationGroup.shell(
                             List.of("election", "stepDown", "-groupid", files, "-peers", server.address())))
                     .ifPresent(cluster.diary);
-            return Optional.of(true).filter(unused -> leader.isEmpty());
+            return Optional.of(true).filter(_ -> leader.isEmpty());
         });
     }
 

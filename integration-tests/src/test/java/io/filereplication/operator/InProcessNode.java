@@ -63,7 +63,7 @@ final class InProcessNode extends NodeProcess {
     void awaitFlush() throws InterruptedException {
         try {
             RaftLog log = node.server().getDivision(node.group().id()).getRaftLog();
-            boolean unused = Polling.until(FLUSH_TIMEOUT, () -> log.getFlushIndex() >= log.getNextIndex() - 1);
+            var _ = Polling.until(FLUSH_TIMEOUT, () -> log.getFlushIndex() >= log.getNextIndex() - 1);
         } catch (IOException | IllegalStateException e) {
             // Ratis has closed the group, so nothing is written any more.
         }

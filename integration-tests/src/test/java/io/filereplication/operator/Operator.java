@@ -393,7 +393,7 @@ final class Operator implements Cluster.Round {
         List<RaftPeer> others = now.getCurrentPeers().stream()
                 .filter(peer -> !peer.getId().equals(server.getId()))
                 .toList();
-        var unused = server.setConfigurationAsync(new SetConfigurationRequest(
+        var _ = server.setConfigurationAsync(new SetConfigurationRequest(
                 ClientId.randomId(),
                 server.getId(),
                 group,
@@ -498,7 +498,7 @@ final class Operator implements Cluster.Round {
     }
 
     private String cut(Outage fault, Predicate<Link> links) {
-        var unused = cluster.network.inject(fault, links);
+        var _ = cluster.network.inject(fault, links);
         return fault.toString();
     }
 
@@ -533,7 +533,7 @@ final class Operator implements Cluster.Round {
     }
 
     private String awaitBootstrap() throws InterruptedException {
-        boolean unused = Polling.until(
+        var _ = Polling.until(
                 BOOTSTRAP_TIMEOUT,
                 () -> cluster.leader().isPresent()
                         || cluster.running().stream()

@@ -87,7 +87,7 @@ class OperatorCampaignIT {
         };
         ExecutorService workers = Executors.newFixedThreadPool(threads);
         try {
-            var unused = workers.invokeAll(Collections.nCopies(threads, worker));
+            var _ = workers.invokeAll(Collections.nCopies(threads, worker));
         } finally {
             workers.shutdown();
         }

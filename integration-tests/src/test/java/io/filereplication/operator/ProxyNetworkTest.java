@@ -43,7 +43,7 @@ class ProxyNetworkTest {
     @Test
     void aCutHitsOnlyTheSenderWhoseIdFollowsThatOfTheReceiver() throws IOException {
         int port = network.addressOf(1).raftPort();
-        var unused = network.inject(Outage.RESET, link -> link.from() == 2);
+        var _ = network.inject(Outage.RESET, link -> link.from() == 2);
 
         assertThat(arrives(port, "\003n1a \003n2a", "")).isFalse();
         assertThat(arrives(port, "\003n1a \011n2a-k4xwz", "")).isFalse();
@@ -56,7 +56,7 @@ class ProxyNetworkTest {
         String session = "s".repeat(16);
         assertThat(arrives(port, "\003n2a", "FREP\001\002" + "-".repeat(34) + session))
                 .isTrue();
-        var unused = network.inject(Outage.RESET, link -> link.from() == 2);
+        var _ = network.inject(Outage.RESET, link -> link.from() == 2);
 
         assertThat(arrives(port, "FREP\001\003\000\001" + session, "")).isFalse();
         assertThat(arrives(port, "FREP\001\003\000\001" + "t".repeat(16), "")).isTrue();

@@ -73,7 +73,7 @@ final class Recovery {
     /** Recovers and starts {@code machine}, whatever the others do. */
     String recover(Machine machine) throws IOException, InterruptedException {
         machine.stop();
-        Optional<Sample> before = machine.lastSample().filter(unused -> !promise.isDamaged(machine.number));
+        Optional<Sample> before = machine.lastSample().filter(_ -> !promise.isDamaged(machine.number));
         RecoveryReport report;
         try {
             report = cluster.builder(machine).recover();

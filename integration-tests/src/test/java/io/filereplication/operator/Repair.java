@@ -329,7 +329,7 @@ final class Repair {
                 } else if (!hasOtherHistory(machine)) {
                     promise.alarm();
                     diary.accept("delete " + file + ", which no member has");
-                    boolean unused = succeeds(leader.node().files().deleteAsync(file.path()));
+                    var _ = succeeds(leader.node().files().deleteAsync(file.path()));
                 }
             }
         }

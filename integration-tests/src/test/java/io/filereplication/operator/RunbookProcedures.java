@@ -155,7 +155,7 @@ final class RunbookProcedures {
             Map<FilePath, Sha256> expected =
                     ManifestCheck.digests(manifest(server).files(), file -> true);
             return Optional.of("on the disk of " + server + ", " + ManifestCheck.differences(found, expected))
-                    .filter(unused -> !found.equals(expected));
+                    .filter(_ -> !found.equals(expected));
         } catch (NoSuchFileException e) {
             return Optional.of(server + " still deletes files");
         }

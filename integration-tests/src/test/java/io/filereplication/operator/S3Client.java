@@ -82,7 +82,7 @@ final class S3Client {
     private void write(Random random) {
         FilePath register = FilePath.of(REGISTER + random.nextInt(REGISTERS));
         Optional<String> etag = Optional.ofNullable(seen.get(register));
-        var unused = switch (random.nextInt(8)) {
+        var _ = switch (random.nextInt(8)) {
             case 0 -> put(workload.newPath(KEEP), Optional.empty(), TIMEOUT);
             case 1 -> put(register, Optional.empty(), TIMEOUT);
             case 2, 3 ->
@@ -131,7 +131,7 @@ final class S3Client {
             seen.compute(path, (key, old) -> content.map(S3Connection::etagOf).orElse(null));
         } else if (outcome == Outcome.REJECTED) {
             // The bucket went with a majority of the disks.
-            var unused = workload.put(KEEP);
+            var _ = workload.put(KEEP);
         }
         return call;
     }

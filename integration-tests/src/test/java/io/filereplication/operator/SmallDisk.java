@@ -22,7 +22,7 @@ final class SmallDisk implements AutoCloseable {
 
     private SmallDisk(Path directory) {
         this.directory = directory;
-        var unused = otherProgram.scheduleWithFixedDelay(this::takeFreeSpace, 0, 50, TimeUnit.MILLISECONDS);
+        var _ = otherProgram.scheduleWithFixedDelay(this::takeFreeSpace, 0, 50, TimeUnit.MILLISECONDS);
     }
 
     static SmallDisk tmpfs(Path directory) throws IOException, InterruptedException {

@@ -151,7 +151,7 @@ final class Stalls {
         idle(Duration.ofSeconds(15));
         disks.hang(members.get(sick).storageRoot());
         begin("a put hangs on " + sick);
-        var unused = put(sick);
+        var _ = put(sick);
         requireReport(sick, "hangs");
     }
 
@@ -252,7 +252,7 @@ final class Stalls {
         requirePuts(List.copyOf(members.keySet()), bound);
         // Nobody replaces the connections that only the application's group uses.
         for (NodeProcess node : members.keySet()) {
-            var unused = node.get(
+            var _ = node.get(
                     group -> Arrays.stream(ports).map(FaultLibrary::remember).sum());
         }
     }
@@ -276,7 +276,7 @@ final class Stalls {
             if (end.isOver()) {
                 throw new Violation(slow + " has shown only the outdated versions " + outdated + " of " + version);
             }
-            boolean unused = Repair.succeeds(putVersion(writer, ++version, bytes));
+            var _ = Repair.succeeds(putVersion(writer, ++version, bytes));
             int now = versionIn(root);
             if (now < shown) {
                 throw new Violation(slow + " has gone back from version " + shown + " to " + now);
@@ -321,7 +321,7 @@ final class Stalls {
         Polling.await(bound.minus(elapsed()), "a put through each of " + nodes, () -> {
             open.values().removeIf(put -> put.getNow(null) == Outcome.DONE);
             open.replaceAll((node, put) -> put.isDone() && put.join() != Outcome.DONE ? put(node) : put);
-            return Optional.of(true).filter(unused -> open.isEmpty());
+            return Optional.of(true).filter(_ -> open.isEmpty());
         });
         note("puts through " + nodes + " have succeeded");
     }

@@ -89,8 +89,7 @@ final class Workload {
         String write(int changes, Duration timeout, BooleanSupplier givesUp) throws InterruptedException {
             int before = acknowledged.get();
             pace = Pace.BUSY;
-            boolean unused =
-                    Polling.until(timeout, () -> givesUp.getAsBoolean() || acknowledged.get() >= before + changes);
+            var _ = Polling.until(timeout, () -> givesUp.getAsBoolean() || acknowledged.get() >= before + changes);
             pace = Pace.CALM;
             return acknowledged.get() - before + " acknowledged";
         }
@@ -173,7 +172,7 @@ final class Workload {
         Optional<FilePath> old = table.size() < TABLE_FILES
                 ? Optional.empty()
                 : Optional.of(table.get(random.nextInt(table.size())).path());
-        var unused = switch (random.nextInt(16)) {
+        var _ = switch (random.nextInt(16)) {
             case 0 -> put(KEEP);
             case 1 -> put(HOT);
             case 2 -> change(List.of(register), List.of(), false);

@@ -10,7 +10,6 @@ import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.raftlog.segmented.SegmentedRaftLog;
-import org.apache.ratis.util.AutoCloseableLock;
 import org.apache.ratis.util.AwaitToRun;
 import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.Tag;
@@ -36,7 +35,7 @@ class ClosingServerIT {
             eviction.setAccessible(true);
 
             CompletableFuture<?> stopped;
-            try (AutoCloseableLock unused = log.writeLock()) {
+            try (var _ = log.writeLock()) {
                 stopped = CompletableFuture.runAsync(member::stop, task -> new Thread(task).start());
                 cluster.await("the log is about to close", () -> isRunning("close"));
                 ((AwaitToRun) eviction.get(log)).signal();
@@ -61,7 +60,7 @@ class ClosingServerIT {
             Field eviction = SegmentedRaftLog.class.getDeclaredField("cacheEviction");
             eviction.setAccessible(true);
             FutureTask<Void> append = new FutureTask<>(() -> {
-                try (AutoCloseableLock unused = log.writeLock()) {
+                try (var _ = log.writeLock()) {
                     ((AwaitToRun) eviction.get(log)).signal();
                     cluster.await("the eviction waits", () -> isRunning("checkAndEvictCache"));
                     log.close();

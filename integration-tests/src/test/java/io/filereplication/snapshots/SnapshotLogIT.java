@@ -210,7 +210,7 @@ class SnapshotLogIT {
             client.async().sendReadOnly(Message.valueOf("connects")).join();
             cluster.cutOff(leader);
             for (int i = 0; i < count; i++) {
-                var unused = client.async().send(Message.valueOf("invented=" + (1_000_000 + i)));
+                var _ = client.async().send(Message.valueOf("invented=" + (1_000_000 + i)));
             }
             cluster.await("appended", () -> leader.logEnd(cluster.id()) >= end + count);
         }

@@ -131,7 +131,7 @@ final class ReleasedWorkload implements FileEvents {
                 halt(e);
             }
         };
-        var unused = thread.scheduleWithFixedDelay(attempt, 0, pauseSeconds, TimeUnit.SECONDS);
+        var _ = thread.scheduleWithFixedDelay(attempt, 0, pauseSeconds, TimeUnit.SECONDS);
     }
 
     private static FilePath newPath(String kind) {

@@ -83,7 +83,7 @@ public final class GroupOwner implements AutoCloseable {
 
     /** The files may need this server again. {@code voters} have the application's group. */
     public void recall(LocalGroup resting, List<RaftPeer> voters) {
-        var unused = groupOf(resting); // A server that is closed right after its start must find the group.
+        var _ = groupOf(resting); // A server that is closed right after its start must find the group.
         owner.execute(() -> groupOf(resting).recall(voters));
     }
 
@@ -167,7 +167,7 @@ public final class GroupOwner implements AutoCloseable {
         Runnable fail = () -> result.completeExceptionally(new IllegalStateException("The plugin is closed"));
         unanswered.add(fail);
         owner.execute(() -> {
-            var unused = event.apply(groupOf(target)).whenComplete((value, failure) -> {
+            var _ = event.apply(groupOf(target)).whenComplete((value, failure) -> {
                 unanswered.remove(fail);
                 if (failure == null) {
                     result.complete(value);

@@ -163,7 +163,7 @@ final class OwnedGroup {
 
     void recall(List<RaftPeer> voters) {
         if (!summary.hasApplication()) {
-            var unused = submit(stored -> stored.trail().addresses().isEmpty()
+            var _ = submit(stored -> stored.trail().addresses().isEmpty()
                             ? stored
                             : store(
                                     stored,
@@ -222,7 +222,7 @@ final class OwnedGroup {
             if (begun != epoch) {
                 proceed();
             } else if (local != null && record == null) {
-                var unused = submit(stored -> stored);
+                var _ = submit(stored -> stored);
             } else if (local != null && record != null) {
                 decide(local, record);
             }
@@ -304,7 +304,7 @@ final class OwnedGroup {
         if (step instanceof Step.Open || step instanceof Step.Release) {
             forgetOthers();
         }
-        var unused = submit(stored -> apply(step, target, stored)).exceptionally(failure -> {
+        var _ = submit(stored -> apply(step, target, stored)).exceptionally(failure -> {
             owner.execute(() -> publish(facts, "because of a failure: " + Reasons.of(Reasons.unwrap(failure))));
             logFailure("open or close", failure);
             return null;
@@ -354,7 +354,7 @@ final class OwnedGroup {
         }
         LocalGroup target = group;
         calls.remove(call);
-        var unused = submit(stored -> {
+        var _ = submit(stored -> {
                     target.requireDeletable();
                     target.deleteLog();
                     target.deleteRoot();

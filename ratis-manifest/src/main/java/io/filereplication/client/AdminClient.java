@@ -213,7 +213,7 @@ public final class AdminClient {
     /** Returns true if this server can resolve the host in {@code address}. Blocks only for its first lookup. */
     public boolean canResolve(String address) {
         try {
-            var unused = connections.resolve(address);
+            var _ = connections.resolve(address);
             return true;
         } catch (IOException e) {
             return false;

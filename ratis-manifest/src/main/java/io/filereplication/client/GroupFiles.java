@@ -264,7 +264,7 @@ public final class GroupFiles {
         });
         // An entry in the session tells the other members that this log has reached the session's start.
         Writer writer = log.writer();
-        var unused = writer.opened().thenComposeAsync(opened -> writer.awaitCurrent(), clientScheduler::executeSoon);
+        var _ = writer.opened().thenComposeAsync(opened -> writer.awaitCurrent(), clientScheduler::executeSoon);
     }
 
     /** Calls {@link WriteQuorum#check}, and reports its result to the node's health too. Call this once a second. */

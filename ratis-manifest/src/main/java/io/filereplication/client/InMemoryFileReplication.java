@@ -139,7 +139,7 @@ public class InMemoryFileReplication implements FileReplication {
     /** Takes the creation times of files, and the times of deletes, from {@code clock}. */
     public InMemoryFileReplication(InstantSource clock) {
         this.clock = clock;
-        var unused = manifest.apply(0, LogEntries.open(SELF, new UUID(0, 1), Session.NONE));
+        var _ = manifest.apply(0, LogEntries.open(SELF, new UUID(0, 1), Session.NONE));
         write(List.of(), LogEntries.FORMAT);
     }
 
@@ -261,7 +261,7 @@ public class InMemoryFileReplication implements FileReplication {
                 return deleteUnconditionally(path);
             }
             try (FileChange change = change()) {
-                var unused = change.delete(path).expect(path, present).commit();
+                var _ = change.delete(path).expect(path, present).commit();
                 return true;
             } catch (ChangeRefusedException e) {
                 if (e.reason() != ChangeRefusedException.Reason.CONFLICT) {
@@ -275,7 +275,7 @@ public class InMemoryFileReplication implements FileReplication {
     private boolean deleteUnconditionally(FilePath path) throws IOException, StorageException, InterruptedException {
         try (InMemoryChange change = new InMemoryChange()) {
             change.delete(path);
-            var unused = change.commit();
+            var _ = change.commit();
             return !change.before.isEmpty();
         }
     }
@@ -506,7 +506,7 @@ public class InMemoryFileReplication implements FileReplication {
                     .copy();
         }
         // Through a copy, because a callback on the timer's thread would delay all other timeouts.
-        var unused = Timeouts.failAfter(timeout, arrival.copy()).whenComplete((entry, failure) -> {
+        var _ = Timeouts.failAfter(timeout, arrival.copy()).whenComplete((entry, failure) -> {
             if (!arrival.isDone()) {
                 Exception late = LocalFileReplication.notLocal(path, timeout, "no such file is registered");
                 Thread thread = new Thread(() -> arrival.completeExceptionally(late), SELF + "-continuations");
@@ -593,7 +593,7 @@ public class InMemoryFileReplication implements FileReplication {
             throws IOException, StorageException, InterruptedException {
         Call<?> failure = failures.poll();
         if (failure != null) {
-            var unused = failure.call();
+            var _ = failure.call();
         }
         List<FileEntry> entries;
         Map<CompletableFuture<FileEntry>, FileEntry> arrived = new LinkedHashMap<>();
@@ -636,7 +636,7 @@ public class InMemoryFileReplication implements FileReplication {
 
     private void write(List<LogEntries.Encoded> changes, int enablesFormat) {
         Session session = Objects.requireNonNull(manifest.session(SELF));
-        var unused = manifest.apply(
+        var _ = manifest.apply(
                 manifest.appliedIndex() + 1,
                 LogEntries.changes(SELF, session.epoch(), session.sequence() + 1, changes, 0, enablesFormat));
     }
@@ -823,7 +823,7 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public void close() {
-            var unused = end();
+            var _ = end();
         }
     }
 }

@@ -117,7 +117,7 @@ public final class LocalFileReplication extends Writes {
         node.checkMayBlock();
         long round = node.manifest().round();
         try {
-            var unused = node.scheduler().get(node.writer().endRound(round).response());
+            var _ = node.scheduler().get(node.writer().endRound(round).response());
         } catch (ExecutionException e) {
             throw new IOException("The round could not be ended: " + Reasons.of(e), e);
         }
@@ -242,7 +242,7 @@ public final class LocalFileReplication extends Writes {
     }
 
     private void failAfter(Duration timeout, CompletableFuture<FileEntry> done, FilePath path, String ifRegistered) {
-        var unused = node.scheduler().orTimeout(done.copy(), timeout).whenComplete((entry, failure) -> {
+        var _ = node.scheduler().orTimeout(done.copy(), timeout).whenComplete((entry, failure) -> {
             if (failure instanceof TimeoutException) {
                 String cause = node.manifest().get(path) == null ? "no such file is registered" : ifRegistered;
                 done.completeExceptionally(notLocal(path, timeout, cause));
@@ -391,7 +391,7 @@ public final class LocalFileReplication extends Writes {
     }
 
     private void completeWhenCurrent(CompletableFuture<Long> index) {
-        var unused = barrier.get().whenComplete((current, failure) -> {
+        var _ = barrier.get().whenComplete((current, failure) -> {
             if (failure == null) {
                 index.complete(node.manifest().appliedIndex());
             } else if (!index.isDone()) {
@@ -466,7 +466,7 @@ public final class LocalFileReplication extends Writes {
     public CompletableFuture<Void> acceptManifestAsync() {
         CompletableFuture<Void> done = new CompletableFuture<>();
         track(done);
-        var unused = node.writer()
+        var _ = node.writer()
                 .awaitCurrent()
                 .whenCompleteAsync(
                         (current, failure) -> {
@@ -535,7 +535,7 @@ public final class LocalFileReplication extends Writes {
 
     @Override
     public List<EmptiedTrash> emptyTrash(String path) throws InterruptedException {
-        var unused = TrashRequests.pathOf(path);
+        var _ = TrashRequests.pathOf(path);
         return empty(path);
     }
 
@@ -564,7 +564,7 @@ public final class LocalFileReplication extends Writes {
     /** Begins to empty the trash, for a caller that reports progress. An empty path means all files. */
     public TrashRequests.Call beginEmptying(String path) {
         if (!path.isEmpty()) {
-            var unused = TrashRequests.pathOf(path);
+            var _ = TrashRequests.pathOf(path);
         }
         return trash.begin(path, barrier.get(), () -> closed);
     }

@@ -168,7 +168,7 @@ public final class MemberPolls {
                 .setRequest(request)
                 .setKnownDigest(known.digest())
                 .build();
-        var unused = CompletableFuture.completedFuture(message)
+        var _ = CompletableFuture.completedFuture(message)
                 .thenCompose(same -> sender.apply(member, same))
                 .whenComplete((reply, failure) -> {
                     if (failure == null) {

@@ -31,7 +31,7 @@ final class PrefixWarnings {
             return;
         }
         try {
-            var unused = FilePath.of(prefix);
+            var _ = FilePath.of(prefix);
         } catch (InvalidFilePathException e) {
             if (isFirst(prefix)) {
                 log.warn(
@@ -45,7 +45,7 @@ final class PrefixWarnings {
 
     private static boolean isPath(String text) {
         try {
-            var unused = FilePath.of(text);
+            var _ = FilePath.of(text);
             return true;
         } catch (InvalidFilePathException e) {
             return false;

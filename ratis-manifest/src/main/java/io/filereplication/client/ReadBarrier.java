@@ -174,7 +174,7 @@ public final class ReadBarrier implements AutoCloseable {
                 }
             }
             for (NodeId member : fresh) {
-                var unused = voters.send(member, TermReport.REQUEST)
+                var _ = voters.send(member, TermReport.REQUEST)
                         .whenComplete(
                                 (reply, failure) -> replied(member, reply == null ? null : TermReport.decode(reply)));
             }
@@ -262,7 +262,7 @@ public final class ReadBarrier implements AutoCloseable {
         if (all.isEmpty()) {
             return;
         }
-        var unused = logEntry.get().whenComplete((done, failure) -> {
+        var _ = logEntry.get().whenComplete((done, failure) -> {
             for (CompletableFuture<Void> callers : all) {
                 if (failure == null) {
                     callers.complete(null);

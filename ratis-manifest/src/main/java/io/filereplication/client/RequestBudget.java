@@ -104,7 +104,7 @@ final class RequestBudget {
                     }
                 });
         afterInterval.execute(() -> {
-            var unused = ended.whenComplete((reply, failure) -> {
+            var _ = ended.whenComplete((reply, failure) -> {
                 synchronized (this) {
                     server.sent.remove(request.content());
                 }

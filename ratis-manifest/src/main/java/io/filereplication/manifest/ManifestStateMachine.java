@@ -439,7 +439,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         isPurging = true;
         var request = SnapshotManagementRequest.newCreate(
                 ClientId.randomId(), getId(), getGroupId(), 0, IDLE_SNAPSHOT_TIMEOUT.toMillis(), 1);
-        var unused = getServer()
+        var _ = getServer()
                 .thenCompose(server -> server.snapshotManagementAsync(request))
                 .whenComplete((reply, failure) -> isPurging = false);
     }
@@ -542,7 +542,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         long index = snapshots.newestIndex();
         try {
             if (index >= 0) {
-                var unused = SnapshotReplyFix.reply(getServer().join().getDivision(getGroupId()), index);
+                var _ = SnapshotReplyFix.reply(getServer().join().getDivision(getGroupId()), index);
             }
         } catch (IOException e) {
             LOG.debug("Group {} was just removed", getGroupId(), e);

@@ -229,7 +229,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
                     Optional.of(from + " sent this to " + to + ", but " + self + " has this address now"));
         }
         LogIdentity.Sender sender =
-                senders.computeIfAbsent(new GroupMember(group, from), unused -> new LogIdentity.Sender());
+                senders.computeIfAbsent(new GroupMember(group, from), _ -> new LogIdentity.Sender());
         return participation.rejection(
                 sender,
                 new Rpc(

@@ -168,7 +168,7 @@ public final class LogIdentity {
         abstaining.retainAll(all);
         for (NodeId peer : all) {
             if (isPolling && pollsInFlight.add(peer)) {
-                var unused = request(peer, mayShare).whenComplete((reply, failure) -> pollsInFlight.remove(peer));
+                var _ = request(peer, mayShare).whenComplete((reply, failure) -> pollsInFlight.remove(peer));
             }
         }
     }

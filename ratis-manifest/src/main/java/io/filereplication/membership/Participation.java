@@ -692,7 +692,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
             } else {
                 hasMemberWithManifest = true;
             }
-            var unused = update(new LogState.Response(member, reply));
+            var _ = update(new LogState.Response(member, reply));
         }
     }
 }

@@ -206,14 +206,14 @@ final class GroupTable implements Referrals.Receiver {
             bringBack(id);
             finishRecovery(settings);
             opened = GroupParts.open(host, settings, enrollment, beside, () -> {
-                var unused = closeLater(id);
+                var _ = closeLater(id);
             });
         } catch (Throwable e) {
             release(id);
             throw e;
         }
         if (opened.kind().isFileGroup()) {
-            var unused = opened.stateMachine().getServer().thenRun(() -> mark(id));
+            var _ = opened.stateMachine().getServer().thenRun(() -> mark(id));
         }
         boolean isStarted;
         boolean tooLate;
@@ -353,7 +353,7 @@ final class GroupTable implements Referrals.Receiver {
                 }
             }
             try {
-                var unused = change.await(deadline.left().toNanos(), TimeUnit.NANOSECONDS);
+                var _ = change.await(deadline.left().toNanos(), TimeUnit.NANOSECONDS);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             }
@@ -492,7 +492,7 @@ final class GroupTable implements Referrals.Receiver {
 
     /** See {@link GroupOwner#note}. Waits for the disk, and leaves a failure to the owner's next step. */
     void note(RaftGroupId ofApplication, boolean isRemoved) {
-        var unused = Timeouts.completeAfter(
+        var _ = Timeouts.completeAfter(
                         STEP_TIMEOUT, owner.note(ofApplication, isRemoved).handle((done, failure) -> true), false)
                 .join();
     }

@@ -249,7 +249,7 @@ final class HostedGroup implements LocalGroup {
 
     @Override
     public @Nullable ApplicationLog readLog() {
-        var unused = lookUp();
+        var _ = lookUp();
         return lastLog();
     }
 
@@ -432,7 +432,7 @@ final class HostedGroup implements LocalGroup {
 
     @Override
     public Referral request(RaftPeer server) throws IOException, InterruptedException {
-        var unused = settings(); // They may have another address.
+        var _ = settings(); // They may have another address.
         RaftPeer peer = where(server);
         Referral reply = Referrals.request(node.admin, table.scheduler, id, peer);
         return reply.mayLackPlugin() && isAboutToStart() && !hasDataStream(peer) ? reply.withoutPlugin() : reply;

@@ -515,7 +515,7 @@ public final class MemberChange {
 
         private void renewNotices(GroupMembers now, GroupMembers next) {
             if (renewal.isOver()) {
-                var unused = sendNotices(now, next);
+                var _ = sendNotices(now, next);
             }
         }
 

@@ -146,7 +146,7 @@ final class NodeServer {
     }
 
     private void replaceIfRejected(Generation server) {
-        var unused = server.parts().participation().rejected().thenAccept(standing -> {
+        var _ = server.parts().participation().rejected().thenAccept(standing -> {
             if (server.plan().enrollment().restartsToJoin(standing)) {
                 beginReplacement(server, standing);
             }
@@ -239,6 +239,6 @@ final class NodeServer {
             replacing = replacement;
         }
         owned().close();
-        var unused = OwnedServer.await(replacing, OwnedServer.CLOSE_TIMEOUT);
+        var _ = OwnedServer.await(replacing, OwnedServer.CLOSE_TIMEOUT);
     }
 }

@@ -269,14 +269,14 @@ final class OwnedServer {
             // Some state machines close their server when they are closed, so the first call may be waiting for this
             // one.
             if (!isCalledByRatis()) {
-                var unused = await(closed, CLOSE_TIMEOUT);
+                var _ = await(closed, CLOSE_TIMEOUT);
             }
             return;
         }
         CompletableFuture<Void> running = runningStart();
         Deadline deadline = new Deadline(System::nanoTime, isCalledByRatis() ? Duration.ZERO : CLOSE_TIMEOUT);
         while (!running.isDone() && !deadline.isOver() && !isJvmExiting()) {
-            var unused = await(running, CLOSE_POLL);
+            var _ = await(running, CLOSE_POLL);
         }
         if (running.isDone() && application != null) {
             application.awaitDepartures();
@@ -285,7 +285,7 @@ final class OwnedServer {
             closeNow(running.isDone());
         } else {
             LOG.warn("{}: is still starting, and closes when the start has ended", name);
-            var unused = running.thenRun(() -> closeNow(true));
+            var _ = running.thenRun(() -> closeNow(true));
         }
     }
 
@@ -299,7 +299,7 @@ final class OwnedServer {
 
     private static boolean isJvmExiting() {
         try {
-            var unused = Runtime.getRuntime().removeShutdownHook(new Thread(() -> {})); // Java has no query
+            var _ = Runtime.getRuntime().removeShutdownHook(new Thread(() -> {})); // Java has no query
             return false;
         } catch (IllegalStateException e) {
             return true;

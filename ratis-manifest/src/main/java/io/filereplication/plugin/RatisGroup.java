@@ -207,7 +207,7 @@ final class RatisGroup implements MemberChange.Group {
     @Override
     public long endRound() throws IOException, InterruptedException {
         // A node that is behind would name a round that is over, and end none.
-        long unused = writeEntry();
+        var _ = writeEntry();
         return replication.endRound();
     }
 
@@ -324,7 +324,7 @@ final class RatisGroup implements MemberChange.Group {
         } catch (IOException e) {
             // If a follower's reply is lost, Ratis 3.3.0 learns the follower's position only from the reply to the next
             // entry. In an idle group, a change of members would wait forever.
-            var unused = writer.awaitCurrent();
+            var _ = writer.awaitCurrent();
             if (e instanceof ReconfigurationInProgressException
                     && StagingTimeoutFix.isOverdue(
                             admin.rawInfo(group, leader).getRole(), present.all(), node.properties)) {
@@ -336,7 +336,7 @@ final class RatisGroup implements MemberChange.Group {
         if (present.equals(next)) {
             // A listener that lost its log is added again under its id. The leader notices the loss only at its next
             // entry.
-            var unused = writer.awaitCurrent();
+            var _ = writer.awaitCurrent();
         }
     }
 

@@ -64,7 +64,7 @@ record ReplicationSettings(
      */
     static ReplicationSettings read(NodeId self, RaftProperties properties, long directBytes, Consumer<String> log) {
         // Read only to log it with the other settings. The code that starts a server uses its value.
-        var unused = FileReplicationConfigKeys.insecureNetwork(properties, log);
+        var _ = FileReplicationConfigKeys.insecureNetwork(properties, log);
         FetchConfig fetch = readFetch(properties, log);
         BufferLimits buffers = BufferLimits.fitting(directBytes);
         int workers = properties.get(Pull.WORKERS_KEY) == null ? buffers.workers() : Pull.workers(properties, log);

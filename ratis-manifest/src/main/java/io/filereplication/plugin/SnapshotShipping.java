@@ -111,7 +111,7 @@ final class SnapshotShipping {
         }
         ManifestStateMachine manifest = files.stateMachine();
         if (NettySnapshotFix.isNeeded(applications)) {
-            var unused = manifest.getServer().thenAccept(server -> NettySnapshotFix.acceptChunks(server, id));
+            var _ = manifest.getServer().thenAccept(server -> NettySnapshotFix.acceptChunks(server, id));
             return own;
         }
         // The application may request the state machine before it builds the server.

@@ -47,7 +47,7 @@ final class StartWait {
                         STALL_TIMEOUT.toSeconds()));
                 return;
             }
-            var unused = waits.isEmpty() || OwnedServer.await(new CompletableFuture<>(), POLL);
+            var _ = waits.isEmpty() || OwnedServer.await(new CompletableFuture<>(), POLL);
         }
     }
 

@@ -78,7 +78,7 @@ final class Namespace {
 
     CompletableFuture<Void> awaitCurrent() {
         CompletableFuture<Void> wait = beginWait();
-        var unused = Workers.now(() -> forPlugin(files.awaitCurrent()))
+        var _ = Workers.now(() -> forPlugin(files.awaitCurrent()))
                 .handle((current, failure) -> failure == null ? endWait(wait) : wait.completeExceptionally(failure));
         return orNoQuorum(wait);
     }
@@ -91,7 +91,7 @@ final class Namespace {
         CompletableFuture<Void> wait = beginWait();
         CompletableFuture<List<FileEntry>> commit =
                 forPlugin(files.commitIf(change, () -> endWait(wait) && condition.getAsBoolean()));
-        var unused = commit.whenComplete((entries, failure) -> wait.complete(null));
+        var _ = commit.whenComplete((entries, failure) -> wait.complete(null));
         return orNoQuorum(wait).thenCompose(current -> commit);
     }
 
@@ -149,7 +149,7 @@ final class Namespace {
         if (files.get(SERVED) == null && files.list(ObjectName.MARKERS, null, 1).isEmpty()) {
             long now = clock.millis();
             if (nextNoteMillis.getAndUpdate(next -> next <= now ? now + NOTE_RETRY_MILLIS : next) <= now) {
-                var unused = tryPutEmpty(SERVED);
+                var _ = tryPutEmpty(SERVED);
             }
         }
     }

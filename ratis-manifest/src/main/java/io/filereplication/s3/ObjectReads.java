@@ -91,7 +91,7 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers, 
                 throw e;
             }
         });
-        var unused = reply.whenComplete((sent, failure) -> first.cancel(false));
+        var _ = reply.whenComplete((sent, failure) -> first.cancel(false));
         return reply;
     }
 

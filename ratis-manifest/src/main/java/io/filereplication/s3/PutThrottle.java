@@ -36,7 +36,7 @@ final class PutThrottle {
         synchronized (this) {
             running.put(key, clock.instant());
         }
-        var unused = put.whenComplete((reply, failure) -> remove(key));
+        var _ = put.whenComplete((reply, failure) -> remove(key));
     }
 
     private synchronized void remove(Object key) {

@@ -164,7 +164,7 @@ record Uploads(
     /** Finds the damage in a source without block checksums, whose reads are not verified. */
     private void requireIntact(FileEntry source, Body copy) throws S3Exception, InterruptedException {
         if (!Sha256.of(copy.checksum(Checksum.SHA256)).equals(source.sha256())) {
-            var unused = files.verify(source, 0); // starts the repair
+            var _ = files.verify(source, 0); // starts the repair
             throw Code.SERVICE_UNAVAILABLE.because(
                     "This node's copy of the source is damaged and is fetched again: retry, or use another node");
         }
@@ -193,7 +193,7 @@ record Uploads(
         CompletableFuture<Boolean> previous = completing.put(upload, ended);
         CompletableFuture<Reply> reply = (previous == null ? CompletableFuture.completedFuture(true) : previous)
                 .thenCompose(done -> Workers.on(workers.copying, step));
-        var unused = reply.whenComplete((result, failure) -> {
+        var _ = reply.whenComplete((result, failure) -> {
             completing.remove(upload, ended);
             ended.complete(true);
         });
@@ -244,7 +244,7 @@ record Uploads(
             }
             for (XmlElement field : part.children()) {
                 if (field.name().startsWith("Checksum") && !field.text().isBlank()) {
-                    Checksum unused = Checksum.named(field.name().substring("Checksum".length()));
+                    var _ = Checksum.named(field.name().substring("Checksum".length()));
                 }
             }
             parts.put(number, part);

@@ -298,7 +298,7 @@ public record FileGroupDirectories(RaftGroupId id, RaftProperties properties) {
         setAside();
         for (Path directory : places()) {
             if (Files.exists(RaftDirectory.removed(directory))) {
-                var unused = retire(RaftDirectory.removed(directory));
+                var _ = retire(RaftDirectory.removed(directory));
             }
         }
         delete(".{removed-*,without-log}");

@@ -71,7 +71,7 @@ public final class GroupRemoval {
         ownRemover = Thread.currentThread();
         try {
             // This call closes a running group before it returns.
-            var unused = server.groupManagementAsync(GroupManagementRequest.newRemove(
+            var _ = server.groupManagementAsync(GroupManagementRequest.newRemove(
                     ClientId.randomId(), server.getId(), CallId.getAndIncrement(), id, false, false));
         } finally {
             ownRemover = null;

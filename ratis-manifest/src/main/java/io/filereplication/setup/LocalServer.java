@@ -36,7 +36,7 @@ public final class LocalServer {
     public StateMachine learnFrom(StateMachine machine) {
         if (machine instanceof BaseStateMachine base) {
             expected = new Deadline(time, INITIALIZE_TIMEOUT);
-            var unused = base.getServer().thenAccept(this::onInitialized);
+            var _ = base.getServer().thenAccept(this::onInitialized);
         }
         return machine;
     }

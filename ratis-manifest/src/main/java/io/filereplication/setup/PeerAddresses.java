@@ -53,7 +53,7 @@ public final class PeerAddresses {
                     "Peer " + peer + " has no " + what + ": set it in its RaftPeer.Builder as host:port");
         }
         try {
-            var unused = HostNames.parse(address);
+            var _ = HostNames.parse(address);
         } catch (IllegalArgumentException e) {
             throw new IllegalArgumentException(
                     "The " + what + " '" + address + "' of peer " + peer

@@ -70,7 +70,7 @@ public record PeerDiscovery(LocalServer local, AddressBook addresses, Consumer<R
 
     /** Tells {@code peer} that the file group exists, and is about to add it. Blocks. */
     public static void invite(AdminClient admin, RaftGroupId group, RaftPeer peer) throws IOException {
-        var unused = admin.list(inverted(group), peer);
+        var _ = admin.list(inverted(group), peer);
     }
 
     private static RaftGroupId inverted(RaftGroupId group) {

@@ -49,7 +49,7 @@ public record ServerSettings(
     /** Checks that Ratis finds an implementation of its metrics. Otherwise its server fails without a hint. */
     void hasMetrics() {
         try {
-            var unused = MetricRegistries.global();
+            var _ = MetricRegistries.global();
         } catch (LinkageError | ServiceConfigurationError e) {
             throw new IllegalStateException(
                     "Ratis needs an implementation of its metrics, and none can be loaded: add the dependency"

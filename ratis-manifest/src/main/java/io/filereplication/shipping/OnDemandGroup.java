@@ -138,7 +138,7 @@ public final class OnDemandGroup {
             last.abort();
         }
         last.resume();
-        var unused = shipped.open(server, storage, last, log);
+        var _ = shipped.open(server, storage, last, log);
         deleteRest();
     }
 

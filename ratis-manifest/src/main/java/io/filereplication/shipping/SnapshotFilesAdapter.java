@@ -97,7 +97,7 @@ final class SnapshotFilesAdapter implements ApplicationState {
     void track(@Nullable CompletableFuture<?> transaction) {
         if (transaction != null && !transaction.isDone()) {
             applying.add(transaction);
-            var unused = transaction.whenComplete((reply, failure) -> applying.remove(transaction));
+            var _ = transaction.whenComplete((reply, failure) -> applying.remove(transaction));
         }
     }
 
@@ -153,7 +153,7 @@ final class SnapshotFilesAdapter implements ApplicationState {
         // Without a file of its kind, loadLatestSnapshot() throws a NullPointerException.
         if (own.getStateMachineStorage() instanceof SimpleStateMachineStorage cache
                 && hasSingleFileSnapshot(installation.directories.files())) {
-            var unused = cache.loadLatestSnapshot();
+            var _ = cache.loadLatestSnapshot();
             resumeOrRepeat();
         } else {
             resume();

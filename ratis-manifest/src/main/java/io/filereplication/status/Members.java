@@ -110,12 +110,11 @@ public final class Members {
                         .exceptionally(failure -> new MemberAnswer.Silent<>(reason(failure, timeout)));
             });
         }
-        return callbacks.handOver(
-                CompletableFuture.allOf(pending.values().toArray(CompletableFuture[]::new)), unused -> {
-                    Map<NodeId, MemberAnswer<T>> replies = new TreeMap<>();
-                    pending.forEach((id, reply) -> replies.put(id, reply.join()));
-                    return replies;
-                });
+        return callbacks.handOver(CompletableFuture.allOf(pending.values().toArray(CompletableFuture[]::new)), _ -> {
+            Map<NodeId, MemberAnswer<T>> replies = new TreeMap<>();
+            pending.forEach((id, reply) -> replies.put(id, reply.join()));
+            return replies;
+        });
     }
 
     /** Treats a reply from another node as no reply: a new node may have the address of a lost member. */

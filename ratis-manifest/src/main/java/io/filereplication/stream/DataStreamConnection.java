@@ -158,7 +158,7 @@ final class DataStreamConnection {
         }
         int requestBytes = request.remaining();
         CompletableFuture<DataStreamInput> sent = new CompletableFuture<>();
-        var unused = sent.whenComplete((input, failure) -> onSent());
+        var _ = sent.whenComplete((input, failure) -> onSent());
         try {
             connector.execute(() -> open(caller.group(), request, sent));
         } catch (RejectedExecutionException e) {
@@ -510,7 +510,7 @@ final class DataStreamConnection {
             }
             abort();
             if (pending != null) {
-                var unused = pending.thenAccept(ReferenceCountedObject::release);
+                var _ = pending.thenAccept(ReferenceCountedObject::release);
                 pending = null;
             }
         }

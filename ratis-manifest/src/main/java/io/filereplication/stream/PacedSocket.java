@@ -26,7 +26,7 @@ record PacedSocket(Channel channel) implements RelayPacer.Socket {
         if (channel instanceof EpollSocketChannel && channel.isOpen() && (isRelayed || channel.hasAttr(PACER))) {
             PacedSocket socket = new PacedSocket(channel);
             Attribute<RelayPacer> pacer = channel.attr(PACER);
-            var unused = pacer.setIfAbsent(new RelayPacer(socket));
+            var _ = pacer.setIfAbsent(new RelayPacer(socket));
             socket.schedule(Duration.ZERO, () -> pacer.get().beforeSend(bytes, isRelayed));
         }
     }
@@ -44,7 +44,7 @@ record PacedSocket(Channel channel) implements RelayPacer.Socket {
                 task.run();
             }
         };
-        var unused = delay.isZero()
+        var _ = delay.isZero()
                 ? channel.eventLoop().submit(ifOpen)
                 : channel.eventLoop().schedule(ifOpen, delay.toNanos(), TimeUnit.NANOSECONDS);
     }

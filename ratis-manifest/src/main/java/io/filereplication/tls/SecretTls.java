@@ -90,7 +90,7 @@ public final class SecretTls {
 
     /** Closes the connections of secrets that were removed since the last call. Never blocks. */
     public void closeWithdrawn() {
-        var unused = handshakes.keys();
+        var _ = handshakes.keys();
     }
 
     Handshakes handshakes() {

@@ -72,7 +72,7 @@ final class TlsConnections {
             if (tls != null && peer != null && !accepted.test(peer)) {
                 LOG.debug("Closes {}, because its secret was removed", channel);
                 // Below gRPC, which would wait until all calls have ended.
-                var unused = tls.close();
+                var _ = tls.close();
             }
         }
     }

@@ -459,7 +459,7 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
             writing.lock();
             try {
                 synchronized (this) {
-                    var unused = now(); // queues a step
+                    var _ = now(); // queues a step
                     series = isEnabled.getAsBoolean() ? start : null;
                     queued = List.copyOf(queue);
                 }

@@ -246,7 +246,7 @@ public final class IncrementalViews implements ViewFollowers.Source {
     private Path createSpare(Path view) throws StorageException {
         Path spare = PrivateViews.spareOf(view);
         Tree tree = new Tree(new HashSet<>(), new TreeMap<>());
-        var unused = pending.link(List.of(), spare, tree.directories());
+        var _ = pending.link(List.of(), spare, tree.directories());
         links.keySet().forEach(path -> tree.stale().put(path, false));
         trees.put(spare, tree);
         return spare;

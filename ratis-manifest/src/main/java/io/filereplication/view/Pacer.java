@@ -77,10 +77,10 @@ final class Pacer {
     void hurry(CompletableFuture<Boolean> served) {
         Scheduler.Cancellable limit = timer.schedule(MAX_AWAITED_REST, () -> {
             overdueReaders.incrementAndGet();
-            var unused = served.thenRun(overdueReaders::decrementAndGet);
+            var _ = served.thenRun(overdueReaders::decrementAndGet);
             endRest(isResting);
         });
-        var unused = served.thenAccept(hasView -> {
+        var _ = served.thenAccept(hasView -> {
             if (hasView) {
                 limit.cancel();
             }

@@ -109,7 +109,7 @@ public final class PendingView implements AutoCloseable {
         if (directory != null) {
             Set<String> created = new HashSet<>();
             if (copiesRootAccess) {
-                var unused = files.link(List.of(), directory, created); // creates the empty directory
+                var _ = files.link(List.of(), directory, created); // creates the empty directory
                 files.copyRootAccess(directory);
             }
             if (!link(now.view().files(), directory, created)) {
@@ -146,7 +146,7 @@ public final class PendingView implements AutoCloseable {
             for (String name : directoriesOf(prefix)) {
                 if (created.add(name)) {
                     // The store creates it as an empty view, because only the store recognizes a full disk.
-                    var unused = files.link(List.of(), view.resolve(name), new HashSet<>());
+                    var _ = files.link(List.of(), view.resolve(name), new HashSet<>());
                 }
             }
         } catch (StorageException e) {

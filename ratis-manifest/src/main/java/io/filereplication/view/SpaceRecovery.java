@@ -100,7 +100,7 @@ final class SpaceRecovery {
     private void checkAfterBarrier() {
         CompletableFuture<Long> current = barrier.get();
         Scheduler.Cancellable limit = scheduler.schedule(BARRIER_TIMEOUT, () -> current.cancel(false));
-        var unused = current.whenComplete((index, failure) -> {
+        var _ = current.whenComplete((index, failure) -> {
             limit.cancel();
             workers.execute(failure == null ? () -> check(true) : this::checked);
         });

@@ -383,7 +383,7 @@ final class ViewLeases {
                 if (why != null) {
                     throw new StorageException("No view of '" + prefix + "' can be made. " + why.getMessage(), why);
                 }
-                var unused = pass.await(deadline.left().toNanos(), TimeUnit.NANOSECONDS);
+                var _ = pass.await(deadline.left().toNanos(), TimeUnit.NANOSECONDS);
             }
         } finally {
             served.complete(false);

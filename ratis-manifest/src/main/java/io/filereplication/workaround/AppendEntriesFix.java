@@ -125,7 +125,7 @@ public final class AppendEntriesFix implements ServerInterceptor {
         } catch (IOException | RuntimeException e) {
             done = CompletableFuture.failedFuture(e);
         }
-        var unused = done.whenComplete((reply, error) -> {
+        var _ = done.whenComplete((reply, error) -> {
             // After a failed write, the log worker of Ratis does nothing more, and its flush index stays wrong.
             Throwable cause = error == null ? null : JavaUtils.unwrapCompletionException(error);
             boolean logFailed = cause instanceof IOException && !isRejected(cause) && log.contains(last);

@@ -45,7 +45,7 @@ public final class ListenerFix {
                 FollowerInfo follower = appender.getFollower();
                 // Read after the appender. An older configuration could name a node that is now staged as a voter.
                 if (division.getRaftConf().getPeer(follower.getId(), RaftPeerRole.LISTENER) != null) {
-                    var unused = ratis.call(follower, "catchUp");
+                    var _ = ratis.call(follower, "catchUp");
                 }
             }
         });
@@ -78,9 +78,9 @@ public final class ListenerFix {
                         && division.getInfo().getLifeCycleState() == LifeCycle.State.STARTING) {
                     // A leader without this fix would never end that state, in which the server rejects status
                     // requests.
-                    var unused = ratis.call(division, "startAsPeer", role);
+                    var _ = ratis.call(division, "startAsPeer", role);
                 } else if (role != null) {
-                    var unused = ratis.call(division, "setRole", role, "its configuration");
+                    var _ = ratis.call(division, "setRole", role, "its configuration");
                 }
             }
         });

@@ -207,7 +207,7 @@ public final class MetadataFix {
     private static void endCandidacy(RaftServer.Division division) {
         RaftGroupId group = division.getMemberId().getGroupId();
         try {
-            var unused = division.getRaftServer()
+            var _ = division.getRaftServer()
                     .requestVote(RequestVoteRequestProto.newBuilder()
                             .setServerRequest(RaftRpcRequestProto.newBuilder()
                                     .setRequestorId(division.getId().toByteString())

@@ -31,7 +31,7 @@ public final class PendingWrites {
             if (last.isDone()) {
                 action.run(); // an event loop that has ended would notify no listener
             } else {
-                var unused = last.addListener(ended -> action.run());
+                var _ = last.addListener(ended -> action.run());
             }
         });
     }

@@ -292,7 +292,7 @@ public final class PrivateAccess {
                 members.put(member.name(), member.find());
             } catch (ReflectiveOperationException | RuntimeException | LinkageError e) {
                 LOG.debug("Cannot use {}", member, e);
-                var unused = switchOff(member.owner() + "." + member.name() + " is missing or inaccessible");
+                var _ = switchOff(member.owner() + "." + member.name() + " is missing or inaccessible");
             }
         }
     }

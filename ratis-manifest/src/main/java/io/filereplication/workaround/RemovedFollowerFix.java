@@ -40,7 +40,7 @@ public final class RemovedFollowerFix {
                 if (leader != null
                         && division.getInfo().isLeaderReady()
                         && !(Boolean) ratis.call(leader, "inStagingState")) {
-                    var unused = ratis.call(leader, "stopAndRemoveSenders", isRemoved);
+                    var _ = ratis.call(leader, "stopAndRemoveSenders", isRemoved);
                 }
             }
         });

@@ -262,7 +262,7 @@ public final class StaleConnectionFix {
             Thread.currentThread().interrupt();
             server.getServerRpc().handleException(peer, new IOException(peer + " was unreachable"), true);
         } finally {
-            var unused = Thread.interrupted();
+            var _ = Thread.interrupted();
         }
     }
 }

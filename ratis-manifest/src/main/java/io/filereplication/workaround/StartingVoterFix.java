@@ -25,7 +25,7 @@ public final class StartingVoterFix {
                     if (!isVoter(division)) {
                         pause.add(ElectionPause.Reason.NOT_A_VOTER, division);
                     }
-                    var unused = ratis.call(division, "startAsPeer", RaftPeerRole.FOLLOWER);
+                    var _ = ratis.call(division, "startAsPeer", RaftPeerRole.FOLLOWER);
                 }
             }
         });

@@ -115,7 +115,7 @@ final class Combiner {
             }
         } else {
             // A small change such as a delete takes its place in the log now, so that no later change overtakes it.
-            var unused = holdAndPoll(List.of(commit));
+            var _ = holdAndPoll(List.of(commit));
             commit.syncBytes();
             commit.keep();
             CompletableFuture<?> outcome = commit.proposeWhenReady(isSmall, () -> {});
@@ -194,7 +194,7 @@ final class Combiner {
         // One fsync of the directory serves all. On a caller's thread, an interrupt would fail the others.
         CompletableFuture<?> kept =
                 all(run.batch().synced).thenRunAsync(() -> commits.forEach(LocalCommit::keep), scheduler::executeSoon);
-        var unused = CompletableFuture.allOf(kept, CompletableFuture.anyOf(answered, run.late()))
+        var _ = CompletableFuture.allOf(kept, CompletableFuture.anyOf(answered, run.late()))
                 .whenCompleteAsync((all, failure) -> log(run), scheduler::executeSoon);
     }
 
@@ -239,7 +239,7 @@ final class Combiner {
             beginOnWorkerIfDue();
         }
         writer.flush();
-        var unused = all(outcomes).whenComplete((all, failure) -> end(run, callers));
+        var _ = all(outcomes).whenComplete((all, failure) -> end(run, callers));
     }
 
     /**

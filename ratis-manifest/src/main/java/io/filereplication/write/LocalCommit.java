@@ -245,7 +245,7 @@ final class LocalCommit {
             if (change.puts().isEmpty()) {
                 held.complete(ChangeDraft.NO_ROUND);
             }
-            var unused = result.whenComplete((entries, failure) -> held.cancel(false));
+            var _ = result.whenComplete((entries, failure) -> held.cancel(false));
             combiner.commit(this);
         } catch (ChangeRefusedException | RuntimeException | Error e) {
             fail(e);
@@ -385,7 +385,7 @@ final class LocalCommit {
         if (ready.isDone()) {
             return propose(isDeferred, onResponse);
         }
-        var unused = ready.whenCompleteAsync(
+        var _ = ready.whenCompleteAsync(
                 (round, failure) -> {
                     var unusedToo = propose(false, onResponse);
                 },
@@ -419,7 +419,7 @@ final class LocalCommit {
             fail(e);
             return null;
         }
-        var unused = call.response().whenComplete((decision, failure) -> {
+        var _ = call.response().whenComplete((decision, failure) -> {
             if (failure == null) {
                 onResponse.run();
             } else if (failure instanceof OutcomeUnknownException) {
@@ -487,7 +487,7 @@ final class LocalCommit {
         }
         become(State.AWAITS_COPIES);
         Need others = needOf(unsafe).after(need);
-        var unused = node.writeQuorum().hold(List.of(others));
+        var _ = node.writeQuorum().hold(List.of(others));
         var unusedToo = others.held()
                 .whenCompleteAsync(
                         (round, failure) -> {
@@ -543,7 +543,7 @@ final class LocalCommit {
             published.add(node.puller().awaitBacklog(change.deletes().get(0).path()));
         }
         become(State.PUBLISHING);
-        var unused = CompletableFuture.allOf(published.toArray(CompletableFuture[]::new))
+        var _ = CompletableFuture.allOf(published.toArray(CompletableFuture[]::new))
                 .whenComplete((all, failure) -> {
                     if (failure == null) {
                         acknowledge(entries);

@@ -337,8 +337,7 @@ final class LocalFileChange extends ChangeDraft {
             FileToHold recipe = new FileToHold(file.path(), file.sha256(), file.sizeBytes(), Attributes.NONE);
             CompletableFuture<?> held = node.writeQuorum().hold(List.of(recipe), 0, true);
             // Afterwards, because a member rejects a second request for a file that it is receiving.
-            var unused =
-                    held.whenComplete((round, failure) -> node.writeQuorum().offer(recipe, commit::isReleased));
+            var _ = held.whenComplete((round, failure) -> node.writeQuorum().offer(recipe, commit::isReleased));
             return held;
         }
     }

@@ -29,7 +29,7 @@ final class PendingCalls {
     @SuppressWarnings("CollectionUndefinedEquality") // Calls are compared by identity.
     void track(CompletableFuture<?> call, Consumer<ChangeRefusedException> abort) {
         aborts.put(call, abort);
-        var unused = call.whenComplete((result, failure) -> aborts.remove(call));
+        var _ = call.whenComplete((result, failure) -> aborts.remove(call));
         writer.refusal().ifPresent(abort);
     }
 

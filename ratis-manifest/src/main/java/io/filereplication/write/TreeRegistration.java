@@ -94,7 +94,7 @@ final class TreeRegistration implements PutStore.Found {
             unfinished++;
         }
         CompletableFuture<List<FileEntry>> result = change.result();
-        var unused = result.whenComplete((entries, failure) -> ended(failure));
+        var _ = result.whenComplete((entries, failure) -> ended(failure));
         try {
             var unusedToo = change.submit(null);
         } catch (RuntimeException | Error e) {
@@ -199,7 +199,7 @@ final class TreeRegistration implements PutStore.Found {
             done.completeExceptionally(e);
             throw e;
         }
-        var unused = CompletableFuture.allOf(files.toArray(CompletableFuture[]::new))
+        var _ = CompletableFuture.allOf(files.toArray(CompletableFuture[]::new))
                 .whenComplete((all, failure) -> scheduler.executeSoon(conclude(batch, files) ? this::next : this::end));
     }
 

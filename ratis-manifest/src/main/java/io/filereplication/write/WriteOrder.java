@@ -68,7 +68,7 @@ public final class WriteOrder {
         // A write can fail before its turn, and the next one must still wait for the earlier ones.
         CompletableFuture<Void> all = CompletableFuture.allOf(earlier, settled.handle((result, failure) -> true));
         paths.forEach(path -> last.put(path, all));
-        var unused = all.thenRun(() -> forget(paths, all));
+        var _ = all.thenRun(() -> forget(paths, all));
         return earlier;
     }
 
@@ -86,7 +86,7 @@ public final class WriteOrder {
         }
         CompletableFuture<Void> turn = new CompletableFuture<>();
         // On a worker, because a long chain of writes that fail at once would overflow the stack.
-        var unused = earlier.thenRunAsync(() -> turn.complete(null), scheduler::executeSoon);
+        var _ = earlier.thenRunAsync(() -> turn.complete(null), scheduler::executeSoon);
         var unusedToo = call.whenComplete((result, failure) -> turn.cancel(false));
         waits.track(turn, turn::completeExceptionally);
         failWithoutQuorum(turn);
@@ -96,7 +96,7 @@ public final class WriteOrder {
     /** Otherwise the writes of a path would wait for the log one after another, and their timeouts would add up. */
     private void failWithoutQuorum(CompletableFuture<Void> turn) {
         Cancellable check = scheduler.schedule(QUORUM_CHECK, () -> {
-            var unused = barrier.get().whenComplete((current, failure) -> {
+            var _ = barrier.get().whenComplete((current, failure) -> {
                 if (failure == null) {
                     failWithoutQuorum(turn);
                 } else {
@@ -104,6 +104,6 @@ public final class WriteOrder {
                 }
             });
         });
-        var unused = turn.whenComplete((begun, failure) -> check.cancel());
+        var _ = turn.whenComplete((begun, failure) -> check.cancel());
     }
 }

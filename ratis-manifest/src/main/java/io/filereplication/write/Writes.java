@@ -154,7 +154,7 @@ public abstract class Writes implements FileReplication, AutoCloseable {
             try (change) {
                 if (!result.isDone()) {
                     filling.fill(change);
-                    var unused = change.submit(paths -> earlier, null);
+                    var _ = change.submit(paths -> earlier, null);
                 }
             } catch (IOException | StorageException | RuntimeException e) {
                 result.completeExceptionally(e);
@@ -240,7 +240,7 @@ public abstract class Writes implements FileReplication, AutoCloseable {
 
     /** Looks the path up only after the {@code earlier} writes, and completes {@code done}. */
     private void deleteAfter(CompletableFuture<Void> earlier, FilePath path, CompletableFuture<Boolean> done) {
-        var unused = order.awaitTurn(earlier, done)
+        var _ = order.awaitTurn(earlier, done)
                 .thenCompose(turn ->
                         node.manifest().get(path) != null ? CompletableFuture.completedFuture(null) : barrier.get())
                 .thenCompose(current -> onWorker(() -> tryDelete(path, 0, done)))
@@ -265,7 +265,7 @@ public abstract class Writes implements FileReplication, AutoCloseable {
             if (conflicts < MAX_DELETE_CONFLICTS) {
                 change.expect(path, present);
             }
-            var unused = call.whenComplete((was, failure) -> change.result().cancel(false));
+            var _ = call.whenComplete((was, failure) -> change.result().cancel(false));
             return change.submit(paths -> WriteOrder.NONE, null) // the call has its turn already
                     .thenApply(none -> present != null && !change.isRedundant())
                     .exceptionallyCompose(failure -> Reasons.unwrap(failure) instanceof ChangeRefusedException rejected

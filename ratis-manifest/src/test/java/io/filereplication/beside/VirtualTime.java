@@ -58,7 +58,7 @@ final class VirtualTime {
     }
 
     void pass(Duration time) {
-        var unused = runUntil(() -> false, time);
+        var _ = runUntil(() -> false, time);
     }
 
     /** The scheduler of one process. Most of its tasks start within milliseconds, and a few after up to a second. */
@@ -69,7 +69,7 @@ final class VirtualTime {
             @Override
             public void execute(Runnable task) {
                 int maxMicros = random.nextInt(100) == 0 ? 1_000_000 : 5_000;
-                var unused = schedule(Duration.ofNanos(1_000L * random.nextInt(maxMicros)), task);
+                var _ = schedule(Duration.ofNanos(1_000L * random.nextInt(maxMicros)), task);
             }
 
             @Override

@@ -142,7 +142,7 @@ class ScriptedCommandsTest {
 
         assertFails(fr("put", "-", "dump"), ExitCode.REFUSED, "put /dev/null");
         assertFails(fr("change", "--put", "-=dump"), ExitCode.REFUSED, "put /dev/null");
-        var unused = inBackground(() -> Files.writeString(pipe, ""));
+        var _ = inBackground(() -> Files.writeString(pipe, ""));
         assertFails(fr("put", pipe, "dump"), ExitCode.REFUSED, "put /dev/null");
 
         assertThat(fr("get", "dump", "-").out()).isEqualTo("rows");

@@ -604,7 +604,7 @@ abstract class FileReplicationContract {
         FilePath path = FilePath.of("callback-order/a");
         Path source = source("text");
         CompletableFuture<FileEntry> first = files().putAsync(path, source, HOT);
-        var unused = files().putAsync(path, source, Attributes.NONE);
+        var _ = files().putAsync(path, source, Attributes.NONE);
 
         assertThat(first.thenApply(entry -> files().deleteAsync(path).join()))
                 .succeedsWithin(LONG)

@@ -278,7 +278,7 @@ class MemberConnectionsTest {
                 .setServersInNewConf(List.of(peer))
                 .build();
 
-        var unused = callers.submit(() -> {
+        var _ = callers.submit(() -> {
             admin.changeMembers(GROUP, peer, change);
             return null;
         });

@@ -98,7 +98,7 @@ class ReadBarrierTest implements MemberTransport {
 
     @Test
     void onlyTheLastQuorumGetsRequestsUntilItIsSilent() {
-        var unused = read();
+        var _ = read();
         leads("b", 10);
         requests.clear();
 

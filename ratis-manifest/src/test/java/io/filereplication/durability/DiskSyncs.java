@@ -43,7 +43,7 @@ final class DiskSyncs {
                     trace.ofAllThreads(() -> {
                                 out.append(ByteBuffer.allocateDirect(chunkBytes));
                                 out.append(ByteBuffer.allocateDirect(chunkBytes));
-                                var unused = out.sync();
+                                var _ = out.sync();
                             })
                             .is("""
                             write file-*

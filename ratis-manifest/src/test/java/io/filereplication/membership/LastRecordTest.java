@@ -60,7 +60,7 @@ class LastRecordTest {
     /** A fence needs no copies, so it is committed even after the follower has closed its storage. */
     private void keepWriting(FileReplication files, FilePath path) {
         if (isWriting.get()) {
-            var unused = files.change().expect(path, null).commitAsync().thenRunAsync(() -> keepWriting(files, path));
+            var _ = files.change().expect(path, null).commitAsync().thenRunAsync(() -> keepWriting(files, path));
         }
     }
 }

@@ -264,7 +264,7 @@ final class LinkTest {
             starting server       | 20 BEAT ENTRIES STARTING; 5 BEAT ENTRIES | [22]
             """)
     void roundsWithATestOfTheConnection(String name, String history, String rounds) {
-        var unused = after(history);
+        var _ = after(history);
 
         assertThat(connectionTests).hasToString(rounds);
     }

@@ -165,7 +165,7 @@ final class LogIdentityTest {
     @Test
     void afterPollingStopsAResponseFromBeforeTheFirstEntryRejectsNobody() {
         ownHistory = null;
-        var unused = receiveRpc();
+        var _ = receiveRpc();
         respond(NodeStatusProto.newBuilder().setHistory(""));
         ownHistory = OURS;
 
@@ -176,7 +176,7 @@ final class LogIdentityTest {
 
     @Test
     void afterPollingStopsASenderWhoseEntriesBeginAnotherHistoryIsStillRejected() {
-        var unused = receiveRpc();
+        var _ = receiveRpc();
         respond(NodeStatusProto.newBuilder().setHistory("").setNextHistory(THEIRS.toString()));
 
         logIdentity.stopPolling();
@@ -187,7 +187,7 @@ final class LogIdentityTest {
     @Test
     void aSenderIsRejectedOnItsOldConnectionOnceAPollShowsThatItsLogHasDiverged() {
         commits = List.of(new Commit(2, 12, 0));
-        var unused = receiveRpc();
+        var _ = receiveRpc();
         respond(history(OURS));
 
         logIdentity.pollAll(false);
@@ -203,7 +203,7 @@ final class LogIdentityTest {
     /** The sender's Raft directory was emptied, and the sender has rejoined without a restart. */
     @Test
     void aRejectedSenderIsQueriedAgainOnItsNextRpc() {
-        var unused = receiveRpc();
+        var _ = receiveRpc();
         respond(history(THEIRS));
 
         CompletableFuture<Optional<String>> later = receiveRpc();
@@ -289,7 +289,7 @@ final class LogIdentityTest {
     @Test
     void anUnknownLeaderIsQueriedAtTheAddressInItsRpc() {
         members = List.of(peer("n1"));
-        var unused = rejection(logIdentity, connection, OTHER, peer("n2"));
+        var _ = rejection(logIdentity, connection, OTHER, peer("n2"));
 
         assertThat(requests).hasSize(1);
         assertThat(queriedPeers.get()).containsExactly(peer("n2"));

@@ -135,7 +135,7 @@ final class ParticipationTest {
     private void append(long index, UUID history) {
         lastIndex = index;
         if (index >= 1) {
-            var unused = manifest.apply(1, LogEntries.open(OTHER, history, Session.NONE));
+            var _ = manifest.apply(1, LogEntries.open(OTHER, history, Session.NONE));
         }
     }
 

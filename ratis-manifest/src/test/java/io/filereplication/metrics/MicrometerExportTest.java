@@ -163,7 +163,7 @@ class MicrometerExportTest {
         MicrometerExport.bind(node, registry);
         time.advance(GroupMetrics.FRESH);
 
-        var unused = registry.scrape();
+        var _ = registry.scrape();
 
         assertThat(readings).hasValue(2);
         assertThat(registry.get("file.replication.pulled").functionCounter().count())

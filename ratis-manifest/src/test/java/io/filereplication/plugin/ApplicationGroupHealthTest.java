@@ -90,7 +90,7 @@ class ApplicationGroupHealthTest {
         assertThat(log.toString(UTF_8)).containsOnlyOnce(NO_PAUSE).contains(WithoutPause.class.getName());
 
         // The change never completes.
-        var unused = cluster.server(n1)
+        var _ = cluster.server(n1)
                 .server()
                 .setConfigurationAsync(
                         new SetConfigurationRequest(ClientId.randomId(), n1.id(), id, 0, peersOf(n1, n2)));

@@ -177,7 +177,7 @@ class ApplicationThreadsTest {
                     () -> files.deleted(""),
                     files::emptyTrash);
             for (ThrowingCallable call : calls) {
-                var unused = whileInterrupted(call);
+                var _ = whileInterrupted(call);
 
                 files.open(FILE).close();
                 files.put(FilePath.of("next/" + calls.indexOf(call)), source, Attributes.NONE);

@@ -136,7 +136,7 @@ class DepartureTest {
         ReplicatedGroup earlier;
         CompletableFuture<?> addition;
         try {
-            var unused = host.addAsync(RaftGroup.valueOf(slow));
+            var _ = host.addAsync(RaftGroup.valueOf(slow));
             hosted.owner().recall(hosted, List.of(absent));
             await().atMost(TIMEOUT)
                     .untilAsserted(

@@ -24,7 +24,6 @@ import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.raftlog.segmented.SegmentedRaftLog;
-import org.apache.ratis.util.AutoCloseableLock;
 import org.apache.ratis.util.AwaitToRun;
 import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.AutoClose;
@@ -194,7 +193,7 @@ class FailedTermWriteTest {
         field.setAccessible(true);
         var eviction = (AwaitToRun) field.get(log);
         synchronized (division) {
-            try (AutoCloseableLock unused = log.writeLock()) {
+            try (var _ = log.writeLock()) {
                 eviction.signal();
                 await().atMost(TIMEOUT).until(() -> isEvicting(eviction.toString()));
                 log.close();

@@ -36,7 +36,7 @@ class HostChangesTest {
         Parameters parameters = new Parameters();
         NettyServerBuilder neverStarted = NettyServerBuilder.forPort(0);
 
-        try (FileReplicationPlugin unused = FileReplicationPlugin.newBuilder()
+        try (var _ = FileReplicationPlugin.newBuilder()
                 .setServerId(member.peer().getId())
                 .setProperties(OwnedServer.ownProperties(member.properties()))
                 .setParameters(parameters)

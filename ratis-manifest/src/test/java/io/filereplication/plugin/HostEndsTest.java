@@ -82,7 +82,7 @@ class HostEndsTest {
                 System.out.println("the hook has ended");
                 return null;
             })));
-            try (ServerSocket unused = new ServerSocket(member.raftPort(), 1, InetAddress.getLoopbackAddress())) {
+            try (var _ = new ServerSocket(member.raftPort(), 1, InetAddress.getLoopbackAddress())) {
                 start.run();
             }
         }
@@ -201,7 +201,7 @@ class HostEndsTest {
             node.files().put(FILE, cluster.source("content"), NONE);
             views.acquireCurrent(BOUND).close();
             views.onNewView(fail);
-            var unused = node.files().awaitCurrent().thenRun(fail);
+            var _ = node.files().awaitCurrent().thenRun(fail);
             worker.execute(() -> {
                 failed.countDown();
                 throw new OutOfMemoryError("unable to create native thread: possibly out of memory");

@@ -119,7 +119,7 @@ class OpenSnapshotsTest {
     @Test
     void rejectsAWrappedStateMachine() throws Exception {
         build(true);
-        var unused = plugin.wrap(group, database);
+        var _ = plugin.wrap(group, database);
 
         assertThatIllegalStateException()
                 .isThrownBy(this::open)

@@ -53,7 +53,7 @@ class ReplicationSettingsTest {
                 .hasMessageContainingAll(key, value, "bits");
         for (String inBytes : List.of("100MB", "100mb", "100MiB")) {
             properties.set(key, inBytes);
-            var unused = read(properties);
+            var _ = read(properties);
         }
     }
 
@@ -168,7 +168,7 @@ class ReplicationSettingsTest {
                 .withMessageContaining("60 s: set it to at least 17477");
 
         properties.set(key, "17477");
-        var unused = read(properties);
+        var _ = read(properties);
     }
 
     @ParameterizedTest

@@ -94,7 +94,7 @@ class RestartTest {
         FileReplicationServer restarted = cluster.build(builder);
         blockApply(restarted.group(cluster.id()));
         // A start that does not wait returns first, and misses the file.
-        var unused = isApplying.thenRun(() -> mayApply.completeOnTimeout(null, 1, TimeUnit.SECONDS));
+        var _ = isApplying.thenRun(() -> mayApply.completeOnTimeout(null, 1, TimeUnit.SECONDS));
 
         restarted.start();
 
@@ -108,7 +108,7 @@ class RestartTest {
         try {
             isApplying.get(BOUND.toSeconds(), TimeUnit.SECONDS);
 
-            var unused = inBackground(node::close);
+            var _ = inBackground(node::close);
 
             assertThat(start)
                     .failsWithin(BOUND)

@@ -254,7 +254,7 @@ class ServingThreadsTest {
             int requests = requestsOnRatissThreads.get() + RATIS_THREADS;
             peersStopReading = true;
             for (int i = 0; i < RATIS_THREADS; i++) {
-                var unused = callers.submit(() -> fetch(deaf, entry, content));
+                var _ = callers.submit(() -> fetch(deaf, entry, content));
             }
             await().atMost(TIMEOUT).until(() -> requestsOnRatissThreads.get() == requests);
             peersStopReading = false;

@@ -68,7 +68,7 @@ class WrongVolumeTest {
 
     @Test
     void aRootThatIsInUseStays() throws Exception {
-        try (LocalDisk unused = LocalDisk.open(n1.files())) {
+        try (var _ = LocalDisk.open(n1.files())) {
             assertRejected("is in use");
         }
 

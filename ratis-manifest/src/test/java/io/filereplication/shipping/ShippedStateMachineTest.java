@@ -471,7 +471,7 @@ class ShippedStateMachineTest {
             Thread.currentThread().interrupt();
             scheduler.advance(Duration.ofSeconds(2));
         } finally {
-            boolean unused = Thread.interrupted();
+            var _ = Thread.interrupted();
             System.setErr(usual);
         }
 

@@ -192,7 +192,7 @@ final class BrokenManifest {
             return;
         }
         try {
-            var unused = life.files().remove(List.of(path));
+            var _ = life.files().remove(List.of(path));
         } catch (StorageException e) {
             node.world().kernel().note("remove failed", 0);
         } catch (InterruptedException e) {

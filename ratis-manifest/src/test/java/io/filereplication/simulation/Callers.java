@@ -441,7 +441,7 @@ final class Callers {
         FilePath path = FilePath.of("ordered/" + ++numbered);
         byte[] content = content();
         calls.put("put and delete", request -> {
-            var unused = request.put(path, content, Attributes.NONE);
+            var _ = request.put(path, content, Attributes.NONE);
             CompletableFuture<FileEntry> put = calls.api().putAsync(path, world.fileWith(content), Attributes.NONE);
             if (faults.below(2) == 0) {
                 kernel.pause(faults.between(0, SECOND / 20));
@@ -487,7 +487,7 @@ final class Callers {
         List<FilePath> paths = somePaths();
         for (FilePath path : somePaths()) {
             calls.make("delete", () -> {
-                var unused = calls.api().deleteAsync(path);
+                var _ = calls.api().deleteAsync(path);
             });
         }
         commit(calls, "recreate", (change, request) -> {
@@ -779,7 +779,7 @@ final class Callers {
                     () -> life.calls().make("verify", () -> {
                         for (FileEntry entry : life.calls().api().list("", null, Manifest.MAX_PAGE)) {
                             if (node.injured().contains(entry.path())) {
-                                var unused = life.calls().api().verify(entry, 0);
+                                var _ = life.calls().api().verify(entry, 0);
                             }
                         }
                         life.puller().runCatchUp();

@@ -171,7 +171,7 @@ final class Calls {
     /** See {@link Source#stream}. */
     void stream(FilePath path, byte[] content, IntPredicate client) {
         put("stream", request -> {
-            var unused = request.put(path, content, OF_STREAMS);
+            var _ = request.put(path, content, OF_STREAMS);
             return List.of(files.put(path, untilClosed(content, client), OF_STREAMS));
         });
     }
@@ -179,7 +179,7 @@ final class Calls {
     /** Like {@link #stream}, but the attributes come last, as with S3. */
     void upload(FilePath path, byte[] content, IntPredicate client) {
         put("upload", request -> {
-            var unused = request.put(path, content, Attributes.NONE);
+            var _ = request.put(path, content, Attributes.NONE);
             try (FileChange change = files.change()) {
                 write(change, path, untilClosed(content, client), Attributes.NONE);
                 return change.commit();

@@ -197,7 +197,7 @@ final class Ending {
         node.lostPower();
         node.die();
         node.start();
-        var unused = settle();
+        var _ = settle();
     }
 
     /** Deleted files cannot be restored any more, so nothing is kept. */

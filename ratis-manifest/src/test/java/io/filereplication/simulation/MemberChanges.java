@@ -526,7 +526,7 @@ final class MemberChanges {
             void run() {
                 try {
                     // As the members of a real node are those at the end of its log, they include each earlier change.
-                    long unused = writeEntry();
+                    var _ = writeEntry();
                     if (joining == null) {
                         change(operator.scheduler()).remove(RaftIds.peerId(leaving.id()), timeout);
                     } else if (leaving == null) {

@@ -494,7 +494,7 @@ final class Promises {
                     restorable.add(nameOf(version.entry()));
                 }
             }
-            var unused = noticeEvictions(life);
+            var _ = noticeEvictions(life);
         }
         losses.forEach((name, loss) -> {
             if (isUsersLoss(loss)

@@ -125,7 +125,7 @@ final class ReplicatedLog {
         if (bytes == null) {
             manifest.advanceTo(index);
         } else {
-            var unused = manifest.apply(index, bytes);
+            var _ = manifest.apply(index, bytes);
         }
     }
 

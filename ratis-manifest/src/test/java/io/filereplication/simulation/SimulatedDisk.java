@@ -98,7 +98,7 @@ final class SimulatedDisk implements Disk {
     }
 
     private void change(String what, String name, Change change) throws StorageException {
-        var unused = call(what, name, true, () -> {
+        var _ = call(what, name, true, () -> {
             change.run();
             return true;
         });
@@ -181,7 +181,7 @@ final class SimulatedDisk implements Disk {
     private <T> T crashWithin(Call<T> call) {
         if (faults.below(2) == 0) {
             try {
-                var unused = call.run();
+                var _ = call.run();
             } catch (StorageException e) {
                 kernel.trace().comment("failed while the process died: " + e.getMessage());
             }
@@ -364,7 +364,7 @@ final class SimulatedDisk implements Disk {
     public void makeDirectory(String name) throws StorageException {
         Life life = node.life();
         if (life != null && name.startsWith(OWN + "trash")) {
-            var unused = node.world().promises().noticeEvictions(life); // they are not part of the syncs that follow
+            var _ = node.world().promises().noticeEvictions(life); // they are not part of the syncs that follow
         }
         change("make directory", name, () -> {
             requireInode(name);

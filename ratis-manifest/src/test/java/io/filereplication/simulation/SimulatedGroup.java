@@ -81,14 +81,14 @@ abstract class SimulatedGroup extends GroupOfIds {
 
     @Override
     public long endRound() throws IOException, InterruptedException {
-        long unused = writeEntry();
+        var _ = writeEntry();
         return operator.calls().files().endRound();
     }
 
     @Override
     public final long writeEntry() throws IOException, InterruptedException {
         try {
-            var unused = operator.scheduler().get(operator.writer().awaitCurrent());
+            var _ = operator.scheduler().get(operator.writer().awaitCurrent());
         } catch (ExecutionException e) {
             throw new IOException("No log entry could be written: " + e);
         }

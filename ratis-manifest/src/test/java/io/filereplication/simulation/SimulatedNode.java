@@ -271,7 +271,7 @@ final class SimulatedNode {
         Life dying = life;
         if (dying != null) {
             knownIndex = Math.max(knownIndex, dying.manifest().appliedIndex());
-            var unused = world.promises().noticeEvictions(dying);
+            var _ = world.promises().noticeEvictions(dying);
         }
         callsUntilCrash = -1;
         world.kernel().end(process);

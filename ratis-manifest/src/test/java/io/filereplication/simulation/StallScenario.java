@@ -74,7 +74,7 @@ final class StallScenario {
     private void failDisk(Condition condition, String expected) {
         List<SimulatedNode> others = new ArrayList<>(world.nodes());
         SimulatedNode sick = others.remove(faults.below(others.size()));
-        var unused = put(any(world.nodes()), anyPath(), anySize()); // the fault may strike in the middle of this put
+        var _ = put(any(world.nodes()), anyPath(), anySize()); // the fault may strike in the middle of this put
         kernel.pause(faults.between(1, SECOND / 20));
         sick.condition(condition);
         long begun = kernel.now();
@@ -110,7 +110,7 @@ final class StallScenario {
 
     private void forgetConnections() {
         world.nodes().forEach(node -> write(node, WRITE_SECONDS, world.nodes()));
-        var unused = await(faults.below(120) + 10, world.nodes(), () -> false);
+        var _ = await(faults.below(120) + 10, world.nodes(), () -> false);
         world.network().forgetConnections();
         world.nodes().forEach(node -> write(node, WRITE_SECONDS_IN_FAULT, world.nodes()));
     }
@@ -124,7 +124,7 @@ final class StallScenario {
         long shownAt = kernel.now();
         long absentAt = kernel.now();
         for (long end = kernel.now() + 2 * HOT_SECONDS * SECOND; kernel.now() < end; ) {
-            var unused = put(any(others), HOT, size);
+            var _ = put(any(others), HOT, size);
             kernel.pause(faults.between(SECOND, 3 * SECOND));
             requireReady(world.nodes());
             if (world.checks().shown(slow, HOT) != shown) {

@@ -79,7 +79,7 @@ final class VirtualScheduler implements Scheduler {
     @Override
     public boolean await(CompletableFuture<?> event, Duration timeout) throws InterruptedException {
         Signal completed = new Signal();
-        var unused = event.whenComplete((value, failure) -> kernel.signal(completed));
+        var _ = event.whenComplete((value, failure) -> kernel.signal(completed));
         if (!event.isDone()) {
             kernel.awaitInterruptibly(completed, timeout.toNanos());
         }
@@ -88,7 +88,7 @@ final class VirtualScheduler implements Scheduler {
 
     @Override
     public <T> T get(CompletableFuture<T> future) throws ExecutionException, InterruptedException {
-        var unused = await(future, Duration.ofNanos(-1));
+        var _ = await(future, Duration.ofNanos(-1));
         return future.get();
     }
 
@@ -97,7 +97,7 @@ final class VirtualScheduler implements Scheduler {
         Kernel.Alarm alarm = kernel.at(
                 timeout.toNanos(),
                 () -> kernel.spawn(process, "timeout", () -> future.completeExceptionally(new TimeoutException())));
-        var unused = future.whenComplete((value, failure) -> kernel.cancel(alarm));
+        var _ = future.whenComplete((value, failure) -> kernel.cancel(alarm));
         return future;
     }
 

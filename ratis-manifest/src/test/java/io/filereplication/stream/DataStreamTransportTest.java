@@ -537,7 +537,7 @@ class DataStreamTransportTest {
     private static boolean isEndedByRequests(Socket socket, PeerTransport transport) throws Exception {
         socket.setSoTimeout(200);
         for (int i = 0; i < 50; i++) {
-            try (PeerTransport.Response unused = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+            try (var _ = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
                 socket.getInputStream().readAllBytes();
                 return true;
             } catch (SocketTimeoutException e) {
@@ -639,7 +639,7 @@ class DataStreamTransportTest {
 
         closing.close();
         assertThatThrownBy(() -> closed.next(LONG)).hasMessageContaining("was closed");
-        try (PeerTransport.Response unused = staying.send(PEER, Lane.SMALL, bytes("the fourth"), CONNECT)) {
+        try (var _ = staying.send(PEER, Lane.SMALL, bytes("the fourth"), CONNECT)) {
             readUntil(accepted, "the fourth");
         }
         forged.reject();

@@ -54,13 +54,13 @@ class PacedSocketTest {
     @AfterEach
     void close() throws IOException {
         peer.close();
-        var unused = loop.shutdownGracefully(0, 0, TimeUnit.SECONDS);
+        var _ = loop.shutdownGracefully(0, 0, TimeUnit.SECONDS);
     }
 
     @Test
     void theProgressShowsUnsentAndAcknowledgedBytes() throws IOException {
         long before = socket.progress().acknowledgedBytes();
-        var unused = channel.writeAndFlush(Unpooled.wrappedBuffer(new byte[16 * MIB]));
+        var _ = channel.writeAndFlush(Unpooled.wrappedBuffer(new byte[16 * MIB]));
         await().atMost(LONG).until(() -> socket.progress().unsentBytes() > 0);
 
         peer.getInputStream().skipNBytes(16 * MIB);

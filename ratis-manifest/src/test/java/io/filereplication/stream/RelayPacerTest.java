@@ -223,7 +223,7 @@ class RelayPacerTest {
 
         @Override
         public void schedule(Duration delay, Runnable task) {
-            var unused = time.schedule(delay, task);
+            var _ = time.schedule(delay, task);
         }
     }
 }

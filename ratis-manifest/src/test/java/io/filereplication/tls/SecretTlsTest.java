@@ -163,7 +163,7 @@ class SecretTlsTest {
         // These servers have issued tickets, and a resumed session would skip the check of their key.
         open(stream.streamReadOnly(ByteBuffer.allocate(1)));
         assertClientRejects(streamServer);
-        var unused = raft.async().sendReadOnlyUnordered(Message.EMPTY);
+        var _ = raft.async().sendReadOnlyUnordered(Message.EMPTY);
         assertClientRejects(raftServer);
     }
 

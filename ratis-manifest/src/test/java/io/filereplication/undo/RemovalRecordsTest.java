@@ -135,12 +135,12 @@ class RemovalRecordsTest {
 
         void catchUp() {
             for (long index = manifest.appliedIndex() + 1; isUp && isConnected && index < log.size(); index++) {
-                var unused = manifest.apply(index, log.get((int) index));
+                var _ = manifest.apply(index, log.get((int) index));
             }
         }
 
         private void append(ByteString entry) {
-            var unused = leader.apply(log.size(), entry);
+            var _ = leader.apply(log.size(), entry);
             log.add(entry);
             catchUp();
         }

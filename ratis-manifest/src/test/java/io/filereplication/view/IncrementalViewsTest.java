@@ -99,7 +99,7 @@ class IncrementalViewsTest {
                                 new ByteArrayInputStream(put.getValue().getBytes(StandardCharsets.UTF_8))),
                         Attributes.NONE);
             }
-            var unused = change.commitAsync();
+            var _ = change.commitAsync();
             node.time.advance(SETTLED);
         }
     }
@@ -204,7 +204,7 @@ class IncrementalViewsTest {
     void anEmptyViewIsServedAndReplacedAfterAnotherProgramHasDeletedIt() throws Exception {
         change(List.of("db/old/a", "db/old/b"), Map.of());
         Trees.walk(directory, file -> {}, below -> {
-            boolean unused = below.toFile().delete(); // only if it is empty
+            var _ = below.toFile().delete(); // only if it is empty
         });
 
         try (Lease lease = views.acquire(Duration.ZERO)) {
@@ -229,7 +229,7 @@ class IncrementalViewsTest {
                     .as("no repair is due")
                     .allMatch(node.local::isPublished);
 
-            var unused = change.register(FilePath.of("db/old/a"), Attributes.NONE)
+            var _ = change.register(FilePath.of("db/old/a"), Attributes.NONE)
                     .register(FilePath.of("db/old/b"), Attributes.NONE)
                     .commitAsync();
             node.time.advance(SETTLED);
@@ -425,7 +425,7 @@ class IncrementalViewsTest {
         for (int i = 0; i < PendingView.SLICE_FILES; i++) {
             node.storage.place(FilePath.of("many/" + i), new byte[] {(byte) i});
         }
-        var unused = node.files.registerTreeAsync("many/", Attributes.NONE);
+        var _ = node.files.registerTreeAsync("many/", Attributes.NONE);
         node.time.advance(SETTLED);
         List<Integer> slices = new ArrayList<>();
         node.storage.viewWatcher = paths -> slices.add(paths.size());

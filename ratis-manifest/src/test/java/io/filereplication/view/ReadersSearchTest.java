@@ -136,7 +136,7 @@ class ReadersSearchTest {
     private void backUp() throws Exception {
         Trees.delete(directory.resolve("backup"));
         try (PendingView pending = node.beginView(any(List.of("", "a/")))) {
-            var unused = pending.poll(directory.resolve("backup"));
+            var _ = pending.poll(directory.resolve("backup"));
         }
     }
 

@@ -82,7 +82,7 @@ final class CombinerTest {
     /** Runs {@code callers} while a batch of one put runs, so that their changes form the next batch. */
     private void together(Runnable callers) {
         node.whileHolding = callers;
-        var unused = change("first").commitAsync();
+        var _ = change("first").commitAsync();
         node.time.runReady();
     }
 
@@ -148,7 +148,7 @@ final class CombinerTest {
     void aFullBatchStartsWhileTheMembersStillFetchThePreviousOne() {
         List<Integer> requests = new ArrayList<>();
         together(() -> {
-            var unused = commit(add(node.files.change(), "full", "x".repeat(600 << 10)));
+            var _ = commit(add(node.files.change(), "full", "x".repeat(600 << 10)));
             requests.addAll(node.requests);
         });
 
@@ -160,7 +160,7 @@ final class CombinerTest {
         List<Integer> requestCounts = new ArrayList<>();
         node.log.meanwhile = () -> {
             for (String path : List.of("a", "b")) {
-                var unused = commit(add(node.files.change(), path, path.repeat(100 << 10)));
+                var _ = commit(add(node.files.change(), path, path.repeat(100 << 10)));
                 requestCounts.add(node.requests.size());
             }
         };
@@ -182,7 +182,7 @@ final class CombinerTest {
     void aBatchWaitsForReturningCallersAtMostThePreviousBatchsDuration() {
         Runnable slow = () -> node.time.advance(Duration.ofMillis(20));
         together(() -> {
-            var unused = putAll("a", 3);
+            var _ = putAll("a", 3);
             node.whileHolding = slow;
         });
         List<CompletableFuture<List<FileEntry>>> calls = new ArrayList<>(putAll("b", 2));
@@ -204,7 +204,7 @@ final class CombinerTest {
     void aBatchThatSharedOnlyItsLogEntryDoesNotDelayTheNextOne() {
         node.voters = Set.of(OneNodesFiles.SELF);
         node.log.meanwhile = () -> {
-            var unused = putAll("a", 3);
+            var _ = putAll("a", 3);
             node.log.meanwhile = () -> node.time.advance(Duration.ofMillis(20));
         };
         assertThat(commit(change("first"))).isCompleted();
@@ -222,7 +222,7 @@ final class CombinerTest {
         }
         together(() -> {
             for (int i = 0; i < 5; i++) {
-                var unused = change("a" + i).commitAsync();
+                var _ = change("a" + i).commitAsync();
                 node.time.advance(Duration.ofMillis(100));
             }
         });
@@ -233,7 +233,7 @@ final class CombinerTest {
     void deletesWaitForTheLogEntryOfTheBatch() {
         together(() -> {
             for (int i = 0; i < 5; i++) {
-                var unused = commit(node.files.change().delete(FilePath.of("gone" + i)));
+                var _ = commit(node.files.change().delete(FilePath.of("gone" + i)));
             }
         });
         assertThat(node.log.proposals).hasSize(1);
@@ -244,7 +244,7 @@ final class CombinerTest {
     void waitingPutsCountAgainstTheLimitOfPuts() {
         together(() -> {
             node.others.clear();
-            var unused = putAll("a", 999);
+            var _ = putAll("a", 999);
             assertThatThrownBy(() -> change("more")).cause().hasMessageContaining("1000 puts are under way");
         });
     }
@@ -252,7 +252,7 @@ final class CombinerTest {
     @Test
     void aFullBatchDoesNotWait() {
         together(() -> {
-            var unused = putAll("a", 200);
+            var _ = putAll("a", 200);
             node.time.runReady();
             assertThat(node.requests).containsExactly(1, 128);
             assertThat(commit(add(node.files.change(), "large", "x".repeat(2 << 20))))
@@ -277,7 +277,7 @@ final class CombinerTest {
             node.storage.failWhen(StorageException.Kind.FAILED, step -> false);
             calls.addAll(putAll("a", 2));
         });
-        var unused = change("alone").commitAsync();
+        var _ = change("alone").commitAsync();
         node.time.advance(Duration.ZERO);
         calls.addAll(putAll("b", 1));
         node.time.runReady();
@@ -320,7 +320,7 @@ final class CombinerTest {
     @Test
     void aSwitchThatHangsDoesNotDelayRegistrations() {
         node.publishesNothing(true);
-        var unused = putAll("a", 2);
+        var _ = putAll("a", 2);
         node.time.runReady();
         assertThat(node.files.list("a", null, 10)).hasSize(2);
         node.publishesNothing(false);
@@ -338,7 +338,7 @@ final class CombinerTest {
             for (int step = 0; step < 4; step++) {
                 FileChange change = node.files.change();
                 endsWithPut = random.nextBoolean();
-                var unused = endsWithPut ? add(change, path, "x".repeat(step)) : change.delete(FilePath.of(path));
+                var _ = endsWithPut ? add(change, path, "x".repeat(step)) : change.delete(FilePath.of(path));
                 for (int more = random.nextInt(4) == 0 ? 130 : 0; more > 0; more--) {
                     change.delete(FilePath.of("large/" + more));
                 }

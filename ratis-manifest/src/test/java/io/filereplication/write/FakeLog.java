@@ -81,7 +81,7 @@ public final class FakeLog implements Writer.Log {
                 return commit(entry);
             }
             case ANSWER_LOST -> {
-                var unused = commit(entry);
+                var _ = commit(entry);
             }
             case DELAYED -> delayed.add(entry);
             // Ratis's client throws the same exception.
@@ -109,7 +109,7 @@ public final class FakeLog implements Writer.Log {
 
     /** Commits the oldest delayed proposal. */
     public void deliver() {
-        var unused = commit(delayed.remove());
+        var _ = commit(delayed.remove());
     }
 
     public int delayed() {
@@ -121,7 +121,7 @@ public final class FakeLog implements Writer.Log {
         isApplying = true;
         while (!isBehind && manifest.appliedIndex() + 1 < entries.size()) {
             int next = (int) manifest.appliedIndex() + 1;
-            var unused = manifest.apply(next, entries.get(next));
+            var _ = manifest.apply(next, entries.get(next));
         }
         isApplying = false;
     }
@@ -139,7 +139,7 @@ public final class FakeLog implements Writer.Log {
     public void open(NodeId node) {
         Session present = leader.session(node);
         long replaced = present == null ? Session.NONE : present.epoch();
-        var unused = commit(LogEntries.open(node, UUID.randomUUID(), replaced));
+        var _ = commit(LogEntries.open(node, UUID.randomUUID(), replaced));
     }
 
     /** Commits a change of another node. */
@@ -157,7 +157,7 @@ public final class FakeLog implements Writer.Log {
             open(node);
         }
         Session session = leader.session(node);
-        var unused = commit(LogEntries.changes(node, session.epoch(), session.sequence() + 1, changes, endsRound, 0));
+        var _ = commit(LogEntries.changes(node, session.epoch(), session.sequence() + 1, changes, endsRound, 0));
     }
 
     /** Opens sessions for 1,000 other nodes, which removes all earlier sessions. */

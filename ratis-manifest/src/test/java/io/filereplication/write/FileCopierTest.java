@@ -204,7 +204,7 @@ final class FileCopierTest {
                     .isInstanceOf(FileNotLocalException.class)
                     .hasMessageContaining("filter excludes it");
             assertThat(node.time.nanoTime()).isEqualTo(before);
-            var unused = change.delete(TARGET).commitAsync();
+            var _ = change.delete(TARGET).commitAsync();
             node.time.runReady();
         }
 

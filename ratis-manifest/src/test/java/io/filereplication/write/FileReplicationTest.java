@@ -161,7 +161,7 @@ final class FileReplicationTest {
     @Test
     void aStalledReadBarrierIsReportedUntilTheLogRecovers() {
         node.log.otherwise = Fate.LOST;
-        var unused = node.files.awaitCurrent();
+        var _ = node.files.awaitCurrent();
         node.time.advance(Duration.ofSeconds(9));
         assertThat(node.health.writeProblem()).isEmpty();
 
@@ -234,7 +234,7 @@ final class FileReplicationTest {
 
     @Test
     void aPutsOwnBytesArePublishedNotACopyOfThem() throws Exception {
-        CompletableFuture<FileEntry> unused = put(A, BYTES);
+        var _ = put(A, BYTES);
         FileEntry registered = node.files.get(A);
 
         try (PartialFile file = node.local.receive(registered)) {
@@ -247,7 +247,7 @@ final class FileReplicationTest {
     @Tag("slow")
     void aPutCompletesHoweverManyCallersWaitForOtherFiles() throws Exception {
         for (int i = 0; i < 20_000; i++) {
-            var unused = node.files.awaitLocal(FilePath.of("waited/for-" + i), Duration.ofDays(1));
+            var _ = node.files.awaitLocal(FilePath.of("waited/for-" + i), Duration.ofDays(1));
         }
         node.startPulling();
 
@@ -785,7 +785,7 @@ final class FileReplicationTest {
     private CompletableFuture<TreeResult> queueTreeThatHearsOfTheCloseFirst() {
         placeTree(3);
         node.log.hasLeader = false;
-        var unused = node.writer.awaitCurrent().whenComplete((current, failure) -> node.files.abortCalls());
+        var _ = node.writer.awaitCurrent().whenComplete((current, failure) -> node.files.abortCalls());
         CompletableFuture<TreeResult> done = node.files.registerTreeAsync("tree/", Attributes.NONE);
         node.time.advance(Duration.ofSeconds(1));
         assertThat(node.writer.pendingOperations()).isEqualTo(4);
@@ -843,7 +843,7 @@ final class FileReplicationTest {
         CompletableFuture<FileEntry> hashed = new CompletableFuture<>();
         try (ThreadScheduler workers = new ThreadScheduler("client", LocalNode.WORKERS)) {
             TreeRegistration tree = new TreeRegistration(workers, node.log.manifest, name -> true, (self, paths) -> {
-                FileEntry unused = hashed.join();
+                var _ = hashed.join();
                 return List.of(hashed);
             });
             for (int i = 0; i < 2 * LocalNode.WORKERS; i++) {

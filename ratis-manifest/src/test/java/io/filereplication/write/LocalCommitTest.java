@@ -224,7 +224,7 @@ final class LocalCommitTest {
     @Test
     void aChangeThatIsCancelledInTheWritersQueueIsNotSent() throws Exception {
         node.log.fates.add(Fate.LOST);
-        var unused = run(node.writer.awaitCurrent());
+        var _ = run(node.writer.awaitCurrent());
 
         run(change("1", MINE).commitAsync()).cancel(false);
 
@@ -233,7 +233,7 @@ final class LocalCommitTest {
 
     @Test
     void aDeleteThatIsCancelledInTheWritersQueueIsNotSent() throws Exception {
-        var unused = run(change("1", MINE).commitAsync());
+        var _ = run(change("1", MINE).commitAsync());
         node.log.fates.add(Fate.LOST);
         var unusedToo = run(node.writer.awaitCurrent());
 
@@ -276,7 +276,7 @@ final class LocalCommitTest {
 
         for (int attempt = 0; attempt <= expiries; attempt++) {
             for (int second = 1; second < attemptSeconds; second++) {
-                var unused = node.writer.endRound(node.log.manifest.round());
+                var _ = node.writer.endRound(node.log.manifest.round());
                 node.time.advance(Duration.ofSeconds(1));
             }
             node.others.put(OTHER, HoldAnswer.held(node.log.manifest.round(), 1));

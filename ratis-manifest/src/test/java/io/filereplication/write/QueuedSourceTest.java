@@ -153,7 +153,7 @@ final class QueuedSourceTest {
     @Test
     void aNewLinkToTheSourceIsNoChange() throws Exception {
         write(source, "1");
-        var unused = put();
+        var _ = put();
         Files.createLink(outside.resolve("link"), source);
         node.time.runReady();
 
@@ -164,7 +164,7 @@ final class QueuedSourceTest {
     void aSourceMayBeInAZip() throws Exception {
         try (FileSystem zip = FileSystems.newFileSystem(outside.resolve("a.zip"), Map.of("create", "true"))) {
             source = Files.writeString(zip.getPath("a"), "1");
-            var unused = put();
+            var _ = put();
             node.time.runReady();
         }
 
@@ -175,7 +175,7 @@ final class QueuedSourceTest {
     void anInterruptedThreadCanStartAPut() throws Exception {
         write(source, "1");
         Thread.currentThread().interrupt();
-        var unused = put();
+        var _ = put();
         assertThat(Thread.interrupted()).isTrue();
         node.time.runReady();
 
@@ -190,7 +190,7 @@ final class QueuedSourceTest {
         long before = system.getOpenFileDescriptorCount();
 
         for (int i = 0; i < 1_000; i++) {
-            var unused = put();
+            var _ = put();
         }
 
         assertThat(system.getOpenFileDescriptorCount()).isLessThan(before + 100);

@@ -143,7 +143,7 @@ final class WriteOrderTest {
 
     @Test
     void aDeleteRemovesTheFileOfAnEarlierPutThatHasNotBegun() throws Exception {
-        var unused = putAsync("put");
+        var _ = putAsync("put");
         CompletableFuture<Boolean> deleted = node.files.deleteAsync(A);
         pass(1);
 
@@ -153,7 +153,7 @@ final class WriteOrderTest {
 
     @Test
     void aChangeOrdersAllItsPathsAndDelaysNoOther() throws Exception {
-        var unused = change("first", SLOW, B).commitAsync();
+        var _ = change("first", SLOW, B).commitAsync();
         var unusedToo = change("second", A).delete(B).commitAsync();
         CompletableFuture<?> third = putAsync("third");
         CompletableFuture<?> other = change("other", FilePath.of("c")).commitAsync();
@@ -170,7 +170,7 @@ final class WriteOrderTest {
     @Test
     void anOpenChangeAndAChangeWhoseCallerWaitsDelayNobody() throws Exception {
         try (FileChange open = change("open", A)) {
-            var unused = WriteOrder.asBlocking(change("blocking", SLOW, A)).commitAsync();
+            var _ = WriteOrder.asBlocking(change("blocking", SLOW, A)).commitAsync();
             var unusedToo = node.files.commitIf(change("conditional", SLOW, A), () -> true);
 
             CompletableFuture<?> later = putAsync("later");
@@ -183,7 +183,7 @@ final class WriteOrderTest {
 
     @Test
     void aChangeWhoseCallerWaitsFollowsAnAsynchronousOne() throws Exception {
-        var unused = change("first", SLOW, A).commitAsync();
+        var _ = change("first", SLOW, A).commitAsync();
         var unusedToo = WriteOrder.asBlocking(change("second", A)).commitAsync();
         pass(5);
 
@@ -199,7 +199,7 @@ final class WriteOrderTest {
             node.others.put(OTHER, HoldAnswer.held(node.log.leader.round(), 1));
         };
 
-        var unused = change("put", A).commitAsync();
+        var _ = change("put", A).commitAsync();
         var unusedToo = node.files.change().delete(A).commitAsync();
         pass(5);
 
@@ -210,7 +210,7 @@ final class WriteOrderTest {
     void aWriteDoesNotWaitUntilTheEarlierOneIsPublished() throws Exception {
         node.publishesNothing(true);
 
-        var unused = putAsync("first");
+        var _ = putAsync("first");
         var unusedToo = putAsync("second");
         pass(1);
 
@@ -222,7 +222,7 @@ final class WriteOrderTest {
     void aWriteProceedsWhenTheEarlierOneHasFailed() throws Exception {
         CompletableFuture<?> first = change("first", SLOW, A).commitAsync();
         CompletableFuture<?> missing = node.files.putAsync(A, outside.resolve("missing"), Attributes.NONE);
-        var unused = putAsync("last");
+        var _ = putAsync("last");
         pass(5);
 
         node.exceptions.put(SLOW, HoldAnswer.NOT_WANTED);
@@ -238,7 +238,7 @@ final class WriteOrderTest {
 
     @Test
     void aCancelledWriteFreesItsBytesAtOnceAndLetsNobodyPassTheOneBefore() throws Exception {
-        var unused = change("first", SLOW, A).commitAsync();
+        var _ = change("first", SLOW, A).commitAsync();
         pass(1);
         List<String> kept = node.kept();
         List<CompletableFuture<?>> cancelled = List.of(putAsync("cancelled"), node.files.deleteAsync(A));
@@ -297,7 +297,7 @@ final class WriteOrderTest {
 
     @Test
     void withoutAQuorumTheTimeoutsOfTheWaitingWritesDoNotAddUp() throws Exception {
-        var unused = putAsync("put");
+        var _ = putAsync("put");
         pass(1);
         node.barrier = node.writer::awaitCurrent;
         node.log.hasLeader = false;

@@ -89,7 +89,7 @@ public record FileHasher(Scheduler scheduler, InstantSource clock) {
                 if (e.kind() != StorageException.Kind.INTERRUPTED) {
                     throw e;
                 }
-                boolean unused = Thread.interrupted();
+                var _ = Thread.interrupted();
             }
             throw new InterruptedException("Hashing " + name + " was interrupted");
         };

@@ -57,7 +57,7 @@ final class RootChecks {
      */
     static @Nullable UnaryOperator<String> names(Path directory, Consumer<String> warnings) throws StorageException {
         // Only ASCII, because ZFS counts the length of the normalized name.
-        var unused = probe(directory, "x".repeat(FilePath.MAX_SEGMENT_BYTES), "y");
+        var _ = probe(directory, "x".repeat(FilePath.MAX_SEGMENT_BYTES), "y");
         boolean foldsCase = probe(directory, "Probe", "probe");
         boolean normalizes = probe(directory, "probe-\u00e9\u4e2d", "probe-e\u0301\u4e2d");
         if (!foldsCase && !normalizes) {

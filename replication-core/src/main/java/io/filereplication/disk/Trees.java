@@ -117,7 +117,7 @@ public final class Trees {
             PosixFileAttributes seen = Files.readAttributes(file, PosixFileAttributes.class, LinkOption.NOFOLLOW_LINKS);
             if (seen.isRegularFile() && !Collections.disjoint(seen.permissions(), WRITING)) {
                 // Follows a symbolic link that has just taken the name, but can only remove permissions there.
-                var unused = file.toFile().setReadOnly();
+                var _ = file.toFile().setReadOnly();
             }
         } catch (IOException | UnsupportedOperationException e) {
             // The file is gone, or its file system has no permissions.

@@ -64,7 +64,7 @@ final class LocalWaiters {
             }
             waiting.computeIfAbsent(path, p -> new LinkedHashSet<>()).add(waiter);
         }
-        CompletableFuture<FileEntry> unused = future.whenComplete((entry, error) -> forget(path, waiter));
+        var _ = future.whenComplete((entry, error) -> forget(path, waiter));
         return future;
     }
 
@@ -94,7 +94,7 @@ final class LocalWaiters {
 
     private void complete(Waiter waiter, FileEntry entry) {
         if (forget(entry.path(), waiter)) {
-            var unused = waiter.future().completeAsync(() -> entry, executor);
+            var _ = waiter.future().completeAsync(() -> entry, executor);
         }
     }
 

@@ -97,7 +97,7 @@ final class Owner {
 
     /** Runs {@code last} as the last event, cancels the timers, interrupts the workers and waits for them. */
     void close(Runnable last) {
-        boolean unused = call(() -> {
+        var _ = call(() -> {
             last.run();
             List.copyOf(timers).forEach(Timer::cancel);
             isClosed = true;

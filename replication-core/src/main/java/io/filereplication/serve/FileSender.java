@@ -355,6 +355,6 @@ final class FileSender {
         } catch (StorageException e) {
             log.failure(LOG, "cannot mark {} for verification: {}", wanted.path(), Reasons.of(e));
         }
-        var unused = isHashedSoon.test(wanted);
+        var _ = isHashedSoon.test(wanted);
     }
 }

@@ -137,7 +137,7 @@ final class ArrivingFiles {
         try (arriving) {
             String name = Names.inPartial(file.entry().sha256().hex());
             arriving.commit(digests, stamp -> {
-                var unused = contents.add(name, digests, stamp, stamp, pin);
+                var _ = contents.add(name, digests, stamp, stamp, pin);
             });
         }
     }

@@ -416,7 +416,7 @@ final class ContentFiles {
                 throw new StorageException(
                         StorageException.Kind.CHANGED, "The file " + name + " changed while it was copied");
             }
-            var unused = out.sync();
+            var _ = out.sync();
         } catch (StorageException e) {
             disk.deleteAfter(e, other);
             throw e;

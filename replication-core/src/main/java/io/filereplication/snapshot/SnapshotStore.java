@@ -331,7 +331,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         }
         disk.sync(LISTS);
         // A torn text equals no history, so the next process changes the history again.
-        var unused = write(HISTORY, next.getBytes(StandardCharsets.UTF_8));
+        var _ = write(HISTORY, next.getBytes(StandardCharsets.UTF_8));
         disk.sync(Names.OWN);
         history = next;
     }
@@ -482,7 +482,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     public List<SnapshotOffer> offered(NodeId member, @Nullable SnapshotId lease) {
         if (mayInspect(lease)) {
             // Finds files that were changed in place, before the member requests them.
-            var unused = scheduler.tryExecute(files::inspect);
+            var _ = scheduler.tryExecute(files::inspect);
         }
         synchronized (this) {
             if (lease != null) {
@@ -686,7 +686,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
             boolean isTaken = names.contains(file.name() + ".md5") || directories.contains(name + ".md5");
             if (file.md5() != null && !isTaken) {
                 String last = name.substring(name.lastIndexOf('/') + 1);
-                var unused = write(name + ".md5", (file.md5() + " *" + last + "\n").getBytes(StandardCharsets.UTF_8));
+                var _ = write(name + ".md5", (file.md5() + " *" + last + "\n").getBytes(StandardCharsets.UTF_8));
             }
         }
         for (String directory : directories.descendingSet()) {

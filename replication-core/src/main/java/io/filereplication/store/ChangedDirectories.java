@@ -211,7 +211,7 @@ final class ChangedDirectories {
 
     private boolean canList(String directory) {
         try {
-            var unused = disk.list(directory);
+            var _ = disk.list(directory);
             return true;
         } catch (StorageException e) {
             return false;

@@ -277,7 +277,7 @@ final class Collector {
      * registration, and stored digests whose file is gone.
      */
     void collect(Predicate<String> isRequested) throws StorageException {
-        var unused = collectAfter(() -> {
+        var _ = collectAfter(() -> {
             abandoned.clear();
             abandonPuts(file -> !isRequested.test(file.name()));
             deleteIdlePartials(isRequested);
@@ -638,7 +638,7 @@ final class Collector {
             return;
         }
         // Collect even if the round could not be ended, because the collection then schedules another attempt.
-        var unused = host.endRound().apply(due.round()).whenComplete((done, failure) -> collectSoon());
+        var _ = host.endRound().apply(due.round()).whenComplete((done, failure) -> collectSoon());
     }
 
     private void collectSoon() {

@@ -218,7 +218,7 @@ final class ContentInspector {
         Kept keptLink = kept.get(Names.of(entry));
         if (keptLink != null && keptLink.inode() == atPath.inode()) {
             kept.doubt(entry, atPath.inode());
-            var unused = parts.betweenSwitches(() -> kept.dropDamaged(keptLink));
+            var _ = parts.betweenSwitches(() -> kept.dropDamaged(keptLink));
         }
     }
 
@@ -284,7 +284,7 @@ final class ContentInspector {
     void recognise(@Nullable PublishedFile known) throws StorageException, InterruptedException {
         Seen seen = known == null ? null : disk.stat(known.path().value());
         if (known != null && seen != null && seen.isFile() && !known.isStill(seen)) {
-            var unused = verify(known.entry(), 0);
+            var _ = verify(known.entry(), 0);
         }
     }
 
@@ -396,7 +396,7 @@ final class ContentInspector {
     private void verifySoon(FileEntry published) {
         FileEntry registered = parts.manifest().get(published.path());
         if (registered != null && registered.hasContentOf(published)) {
-            var unused = wanted.verifySoon(registered);
+            var _ = wanted.verifySoon(registered);
         }
     }
 
@@ -534,7 +534,7 @@ final class ContentInspector {
         Kept older = kept.get(Names.of(path, content));
         if (older != null && older.isVerified() && older.inode() != hashed.inode()) {
             try {
-                var unused = hash(older, path, content, Trust.VERIFIED, NO_PROGRESS);
+                var _ = hash(older, path, content, Trust.VERIFIED, NO_PROGRESS);
             } catch (StorageException e) {
                 kept.doubt(older.name());
             }

@@ -267,7 +267,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
             if (!collector.isAllowed() || !trash.canFree(Math.max(1, missing))) {
                 return false;
             }
-            var unused = missing > 0
+            var _ = missing > 0
                     ? trash.free(missing + trash.maxBytes() / EXTRA_EVICTION_DIVISOR, 0)
                     : trash.free(0, Math.max(MIN_INODES, trash.files() / EXTRA_EVICTION_DIVISOR));
             evictions.incrementAndGet();

@@ -209,7 +209,7 @@ final class Journal implements AutoCloseable {
      */
     static Journal inspect(Disk disk, GroupId group, NodeLog log) throws StorageException {
         Journal journal = new Journal(disk, group, log);
-        var unused = journal.load();
+        var _ = journal.load();
         return journal;
     }
 
@@ -849,7 +849,7 @@ final class Journal implements AutoCloseable {
                         throw e;
                     }
                     interrupted = true;
-                    boolean unused = Thread.interrupted();
+                    var _ = Thread.interrupted();
                     writer.close();
                     out = null;
                 }

@@ -338,7 +338,7 @@ final class Puts {
                 out.close();
                 // If the same content is already published, verify that file, so that the new bytes replace it if it is
                 // corrupt.
-                var unused = contents.rehashPublished(path, sha256(), ContentInspector.NO_PROGRESS);
+                var _ = contents.rehashPublished(path, sha256(), ContentInspector.NO_PROGRESS);
                 parts.saveDigests(content);
                 Kept file = reuse.keepVerified(name, keptName, path, stamp);
                 synced = new Durable(file, path, sha256(), sizeBytes());

@@ -539,7 +539,7 @@ final class Reuse {
                         Seen fetched = disk.stat(Names.inPartial(name));
                         if (concatenation.sizeBytes()
                                 > (fetched == null ? 0 : fetched.stamp().sizeBytes())) {
-                            var unused = concatenation.open(space).sync(); // reports any failed write
+                            var _ = concatenation.open(space).sync(); // reports any failed write
                             disk.rename(Names.inPartial(concatenation.name), Names.inPartial(name));
                         }
                         return false;

@@ -513,7 +513,7 @@ final class Switch {
      */
     private boolean skipIfUnreachable(FilePath path, List<PublishedFile> versions) {
         try {
-            var unused = statExactly(path);
+            var _ = statExactly(path);
             return false;
         } catch (StorageException e) {
             log.failure(LOG, "cannot check the last change of {}; will retry", path, e);

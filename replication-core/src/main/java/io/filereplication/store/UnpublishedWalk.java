@@ -76,7 +76,7 @@ record UnpublishedWalk(Disk disk, NodeLog log, String prefix, Predicate<FilePath
         try {
             seen = isTooLong ? null : disk.stat(name);
         } catch (StorageException e) {
-            var unused = disk.stat(""); // fails the walk if the whole disk has failed or is closed
+            var _ = disk.stat(""); // fails the walk if the whole disk has failed or is closed
             found.other(new Unregistrable(name, true, "cannot be read. " + e.getMessage()));
             return;
         }

@@ -34,7 +34,7 @@ public final class BandwidthLimits<K> {
 
     /** Sets both limits. Throws {@link IllegalArgumentException} and changes nothing if one of them is not positive. */
     public synchronized void limit(OptionalLong allPeers, OptionalLong eachPeer) {
-        double unused = rate(eachPeer);
+        var _ = rate(eachPeer);
         limitNode(allPeers);
         limitEachPeer(eachPeer);
     }

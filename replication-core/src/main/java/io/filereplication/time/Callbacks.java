@@ -94,7 +94,7 @@ public final class Callbacks {
      */
     public <T, P> CompletableFuture<P> handOver(CompletableFuture<T> ours, Function<T, P> part) {
         HandedOver<P> theirs = new HandedOver<>();
-        var unused = ours.whenComplete((value, failure) -> theirs.deliver(() -> {
+        var _ = ours.whenComplete((value, failure) -> theirs.deliver(() -> {
             if (failure == null) {
                 theirs.complete(part.apply(value));
             } else {
@@ -238,7 +238,7 @@ public final class Callbacks {
 
         void takeBack() {
             isForPlugin = true;
-            var unused = stalled.thenAccept(completion -> completion.ifPresent(own::execute));
+            var _ = stalled.thenAccept(completion -> completion.ifPresent(own::execute));
         }
 
         // The application can end this future itself. Its waiters then must not wait for its callbacks.

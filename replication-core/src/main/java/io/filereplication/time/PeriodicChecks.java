@@ -43,7 +43,7 @@ final class PeriodicChecks {
     synchronized void add(Duration interval, TaskQueue queue, Runnable task) {
         long now = System.nanoTime();
         rounds.computeIfAbsent(dueNanos(interval, now), due -> {
-                    var unused = timer.schedule(() -> start(due), due - now, TimeUnit.NANOSECONDS);
+                    var _ = timer.schedule(() -> start(due), due - now, TimeUnit.NANOSECONDS);
                     return new ConcurrentLinkedQueue<>();
                 })
                 .add(new Check(queue, task));

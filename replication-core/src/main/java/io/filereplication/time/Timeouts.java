@@ -49,7 +49,7 @@ public final class Timeouts {
     /** Returns an executor that runs each task on the timer's thread after {@code delay}. */
     public static Executor after(Duration delay) {
         return task -> {
-            var unused = schedule(delay, task);
+            var _ = schedule(delay, task);
         };
     }
 
@@ -57,7 +57,7 @@ public final class Timeouts {
         Objects.requireNonNull(timeout, "timeout");
         if (!future.isDone()) {
             Future<?> timer = schedule(timeout, end);
-            var unused = future.whenComplete((value, failure) -> timer.cancel(false));
+            var _ = future.whenComplete((value, failure) -> timer.cancel(false));
         }
         return future;
     }

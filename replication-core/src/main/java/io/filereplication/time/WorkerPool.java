@@ -253,7 +253,7 @@ public final class WorkerPool {
 
         private synchronized @Nullable Runnable nextTask() {
             // An interrupt was meant for the previous task.
-            var unused = Thread.interrupted();
+            var _ = Thread.interrupted();
             Runnable task = waiting.poll();
             if (task == null) {
                 workerCount--;

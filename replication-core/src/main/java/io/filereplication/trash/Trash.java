@@ -474,7 +474,7 @@ public final class Trash {
 
     /** Deletes the oldest files until the trash is within its limit. */
     public void trim() {
-        var unused = evict(countedBytes() - maxBytes, 0, (number, file) -> true);
+        var _ = evict(countedBytes() - maxBytes, 0, (number, file) -> true);
     }
 
     /**

@@ -56,7 +56,7 @@ final class TrashList {
                 record.number(0, 1);
                 out.write(RecordCodec.frame(record.toByteArray()), out.length());
             }
-            var unused = out.sync();
+            var _ = out.sync();
         }
     }
 

@@ -86,7 +86,7 @@ public final class ServerSessions {
         KeySchedule schedule = new KeySchedule(
                 new ClusterSecret("none", new byte[ClusterSecret.MIN_BYTES]),
                 new KeySchedule.Ends("", new GroupId(new UUID(0, 0)), nobody, nobody));
-        var unused = new Tagger(schedule.helloKey(new byte[0]));
+        var _ = new Tagger(schedule.helloKey(new byte[0]));
     }
 
     /**

@@ -39,7 +39,7 @@ class RootDeletionTest {
     void theLockExcludesANodeInBothDirections() throws Exception {
         Files.createDirectory(root.resolve("lost+found"));
         Files.writeString(root.resolve("file"), "bytes");
-        try (LocalDisk unused = LocalDisk.open(root)) {
+        try (var _ = LocalDisk.open(root)) {
             assertThatIOException().isThrownBy(() -> RootDeletion.begin(root)).withMessageContaining("is in use");
         }
 

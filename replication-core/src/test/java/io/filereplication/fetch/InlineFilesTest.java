@@ -147,7 +147,7 @@ class InlineFilesTest extends FetchFixture {
         need.addNew(fresh);
         need.add(moved, true);
 
-        var unused = quorum.hold(List.of(need));
+        var _ = quorum.hold(List.of(need));
         scheduler.advance(Duration.ofSeconds(1));
 
         assertThat(need.held()).isCompleted();

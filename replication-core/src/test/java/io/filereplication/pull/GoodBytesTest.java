@@ -13,7 +13,6 @@ import io.filereplication.HoldAnswer;
 import io.filereplication.HoldAnswer.State;
 import io.filereplication.Lsn;
 import io.filereplication.store.LocalFiles;
-import io.filereplication.store.PendingFile;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -528,7 +527,7 @@ class GoodBytesTest {
         damage(PATH, SMALL, true);
         node.files.write(PATH, content);
 
-        try (PendingFile unused = node.files.files().keepPlaced(PATH)) {
+        try (var _ = node.files.files().keepPlaced(PATH)) {
             assertSurvivesTheOrigin();
         }
     }

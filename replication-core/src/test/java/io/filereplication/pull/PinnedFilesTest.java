@@ -80,7 +80,7 @@ class PinnedFilesTest {
 
     @Test
     void fetchingAnOldVersionForAViewDoesNotOverwriteAFileBeingRegisteredInPlace() throws Exception {
-        try (PendingFile unused = placeBesideAViewOf(rewrite())) {
+        try (var _ = placeBesideAViewOf(rewrite())) {
             assertThat(node.files.read(PATH)).isEqualTo(content("placed"));
             node.fetcher.has(A, content("placed"));
             List<FileEntry> placed =

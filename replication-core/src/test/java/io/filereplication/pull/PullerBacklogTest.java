@@ -167,7 +167,7 @@ class PullerBacklogTest {
         List<String> many =
                 IntStream.range(0, 4 * CHANGE_PATHS).mapToObj(i -> "new/" + i).toList();
         List<FileEntry> first = new ArrayList<>();
-        var unused = node.manifest.show(many, ROWS, A, List.of(), first);
+        var _ = node.manifest.show(many, ROWS, A, List.of(), first);
         Runnable second = node.manifest.show(List.of("x", "y"), ROWS, A, List.of(), new ArrayList<>());
 
         node.puller.changed(first.get(0).lsn(), first, List.of());

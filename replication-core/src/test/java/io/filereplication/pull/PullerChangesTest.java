@@ -151,7 +151,7 @@ class PullerChangesTest {
         for (int i = 0; i < 8; i += 2) {
             change(node, "", List.of(), old.get(i), old.get(i + 1));
         }
-        var unused = node.manifest.show(List.of(), content(""), A, old.subList(8, 10), new ArrayList<>());
+        var _ = node.manifest.show(List.of(), content(""), A, old.subList(8, 10), new ArrayList<>());
         node.run();
 
         assertThat(node.switches.subList(0, 2)).contains("+[merged] -[]");

@@ -303,7 +303,7 @@ final class SnapshotStoreTest {
     void aChangeInPlaceIsFoundWhenAMemberAsks() throws Exception {
         store.add(id(1), List.of(own("f", bytes("before"))));
         changeInPlace("sm/f", bytes("after!"));
-        var unused = store.offered(PEER, id(0)); // the member needs any snapshot after this entry
+        var _ = store.offered(PEER, id(0)); // the member needs any snapshot after this entry
         scheduler.runAll();
 
         assertThat(offered()).isEmpty();

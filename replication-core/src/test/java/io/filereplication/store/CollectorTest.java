@@ -92,7 +92,7 @@ final class CollectorTest {
     /** Promises are not stored on the disk, so after a restart every kept file may have been promised. */
     @Test
     void keepsFilesFromBeforeARestartUntilTheCurrentRoundEnds() throws Exception {
-        var unused = put(store, "a", CONTENT);
+        var _ = put(store, "a", CONTENT);
         disk = disk.kill();
         start();
         assertIsKeptUntilRound(3);
@@ -123,7 +123,7 @@ final class CollectorTest {
         FileEntry registered = entry("a", CONTENT, 3);
         fixture.manifest.register(registered);
         pendingPut.close();
-        var unused = StoreFixture.publish(store, registered, new byte[0]); // must use the local copy
+        var _ = StoreFixture.publish(store, registered, new byte[0]); // must use the local copy
         assertThat(disk.bytes("a")).isEqualTo(CONTENT);
     }
 
@@ -231,7 +231,7 @@ final class CollectorTest {
     /** The manifest can be out of date until the writer session of this process is open. */
     @Test
     void collectsNothingBeforeTheWriterSessionIsOpen() throws Exception {
-        var unused = put(store, "a", CONTENT);
+        var _ = put(store, "a", CONTENT);
         disk = disk.kill();
         Store next = fixture.open(disk);
         fixture.manifest.round(9);
@@ -346,7 +346,7 @@ final class CollectorTest {
     /** An unused kept file can have the content of a registered file that is missing here. */
     @Test
     void keepsAFileThatIsRegisteredButNotYetPublished() throws Exception {
-        var unused = put(store, "a", CONTENT);
+        var _ = put(store, "a", CONTENT);
         disk = disk.kill();
         start();
         fixture.manifest.register(entry("a", CONTENT, 5, SELF));
@@ -394,7 +394,7 @@ final class CollectorTest {
 
     /** Leaves a kept file whose path the store does not know, and which only the manifest protects. */
     private FileEntry keepRestartAndRegister() throws StorageException {
-        var unused = put(store, "a", CONTENT);
+        var _ = put(store, "a", CONTENT);
         disk = disk.kill();
         start();
         FileEntry file = entry("a", CONTENT, 5, SELF);

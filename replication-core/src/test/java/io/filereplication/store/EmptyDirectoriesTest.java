@@ -60,7 +60,7 @@ final class EmptyDirectoriesTest {
     }
 
     private static void deleteIfEmpty(Path directory) {
-        boolean unused = directory.toFile().isDirectory() && directory.toFile().delete();
+        var _ = directory.toFile().isDirectory() && directory.toFile().delete();
     }
 
     private static void deleteAllEmpty(Path root) throws IOException {

@@ -64,7 +64,7 @@ final class ReadOnlyFilesTest {
     @Test
     void aFileThatIsPutIsReadOnlyBeforeItHasItsPath() throws Exception {
         FileEntry entry = entry("a", CONTENT, 1);
-        try (PendingFile unused = StoreFixture.put(store, "a", CONTENT)) {
+        try (var _ = StoreFixture.put(store, "a", CONTENT)) {
             assertThat(store.link(List.of(entry), temporary.resolve("view"), new HashSet<>()))
                     .isEmpty();
         }

@@ -464,7 +464,7 @@ final class ReuseTest {
     @Test
     void aFileThatIsBeingRegisteredInPlaceIsNotReusedForAnotherPath() throws Exception {
         disk.place(FilePath.of("placed"), OTHER);
-        try (PendingFile unused = store.keepPlaced(FilePath.of("placed"))) {
+        try (var _ = store.keepPlaced(FilePath.of("placed"))) {
             assertThat(hold(entry("b", OTHER, 2))).isFalse();
         }
     }

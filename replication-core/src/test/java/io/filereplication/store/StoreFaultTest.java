@@ -213,7 +213,7 @@ final class StoreFaultTest {
                 kind,
                 store -> true,
                 store -> {
-                    var unused = put(store, "d/a", TWO);
+                    var _ = put(store, "d/a", TWO);
                     return true;
                 },
                 (disk, store) -> assertThat(served(

@@ -669,7 +669,7 @@ final class StoreTest {
 
     @Test
     void aFinishedPutSurvivesTheLossOfPower() throws Exception {
-        var unused = put(store, "d/a", TWO);
+        var _ = put(store, "d/a", TWO);
         restart();
         FileEntry entry = entry("d/a", TWO, 1, SELF);
         fixture.manifest.register(entry);

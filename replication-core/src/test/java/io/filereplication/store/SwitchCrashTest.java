@@ -269,7 +269,7 @@ final class SwitchCrashTest {
                 for (Map.Entry<String, String> file : change.entrySet()) {
                     if (file.getValue().startsWith("put")) {
                         promised.add(file.getValue());
-                        var unused = StoreFixture.put(store, file.getKey(), bytes(file.getValue()));
+                        var _ = StoreFixture.put(store, file.getKey(), bytes(file.getValue()));
                     }
                 }
             }

@@ -894,7 +894,7 @@ final class TrashTest {
         runCollection();
         store.keepDeleted(store.deleted("a").findFirst().orElseThrow()).close();
 
-        var unused = store.emptyTrash("a", Duration.ZERO);
+        var _ = store.emptyTrash("a", Duration.ZERO);
         runCollection();
         assertThat(store.emptyTrash("a", Duration.ZERO)).isEqualTo(new Emptied(0, 0, 0));
         disk = disk.losePower();

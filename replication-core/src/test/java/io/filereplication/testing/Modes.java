@@ -11,7 +11,7 @@ public final class Modes {
 
     /** Lets the owner write to a published file, or to one of its links, and returns it. Ignores a missing file. */
     public static Path writable(Path file) {
-        var unused = file.toFile().setWritable(true);
+        var _ = file.toFile().setWritable(true);
         return file;
     }
 

@@ -112,7 +112,7 @@ public final class WatchedStore implements AutoCloseable {
                 file.truncate(0);
                 file.append(ByteBuffer.wrap(content));
             }
-            var unused = store.keep(List.of(new PullStore.Whole(file, known == null ? digests(content) : known)));
+            var _ = store.keep(List.of(new PullStore.Whole(file, known == null ? digests(content) : known)));
             return store.publish(List.of(entry)).files().get(0);
         });
         if (outcome.result() != PullStore.Result.PUBLISHED) {

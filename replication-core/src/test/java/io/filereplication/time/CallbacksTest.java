@@ -131,7 +131,7 @@ final class CallbacksTest {
         for (int i = 0; i < MORE_THAN_THREADS; i++) {
             callbacks.application().execute(released::join);
         }
-        var unused = occupy(seed -> {});
+        var _ = occupy(seed -> {});
         occupied.complete(null);
 
         assertThat(done).succeedsWithin(TIMEOUT);

@@ -23,7 +23,7 @@ final class RestoredPaths {
 
     RestoredPaths(List<String> arguments) throws CommandFailure {
         for (String argument : arguments) {
-            Name unused = Name.of(argument);
+            var _ = Name.of(argument);
             directories.add(DirectoryLister.of(argument));
         }
         named = new LinkedHashSet<>(arguments);

@@ -114,7 +114,7 @@ public final class Commit {
 
     /** The end of a dry run: warns if the changes could not be undone, and returns the exit code. */
     public static int preview(ChangeSplitter splitter, ControlCommand command) throws CommandFailure, IOException {
-        boolean unused = Consent.warnOfLoss(splitter.changes(), command);
+        var _ = Consent.warnOfLoss(splitter.changes(), command);
         return ExitCode.OK.number();
     }
 
@@ -125,7 +125,7 @@ public final class Commit {
     void checkLoss(Spool.Cursor<List<ChangeStep>> changes, ControlCommand command) throws CommandFailure, IOException {
         if (!isLossChecked) {
             isLossChecked = true;
-            boolean unused = hasCopies();
+            var _ = hasCopies();
             if (Consent.warnOfLoss(changes, command)) {
                 consent.ask("Go on?", command.streams);
             }

@@ -90,7 +90,7 @@ final class Submission implements AutoCloseable {
             }
             if (!client.awaitCopied(reply -> progress.show(reply, command.streams))) {
                 // The file may have been replaced since its offer.
-                OfferProto unused = offerOf(puts.get(sent));
+                var _ = offerOf(puts.get(sent));
                 upload(puts.get(sent), progress);
                 offered = sent + 1;
             }

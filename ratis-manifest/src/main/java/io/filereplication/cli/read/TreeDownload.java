@@ -205,7 +205,7 @@ final class TreeDownload {
             FileEntry entry = each.entry();
             try (TargetFile file = each.file()) {
                 if (file != null && each.reception().is(entry.sha256(), entry.sizeBytes())) {
-                    var unused = place(entry); // a file of this batch may have taken the name in another spelling
+                    var _ = place(entry); // a file of this batch may have taken the name in another spelling
                     file.publish(true);
                     copied++;
                     copiedBytes += entry.sizeBytes();

@@ -75,7 +75,7 @@ public final class SecretCommand {
             byte[] secret = random(ClusterSecrets.MIN_SECRET_BYTES);
             try {
                 // Rejects an id that a node would reject.
-                var unused = ClusterSecrets.of(id, secret);
+                var _ = ClusterSecrets.of(id, secret);
                 return output(id + ":" + Base64.getEncoder().encodeToString(secret) + "\n", "new secret " + id);
             } catch (IllegalArgumentException e) {
                 throw ExitCode.USAGE.because(e.getMessage() + ": choose another --id", e);

@@ -366,7 +366,7 @@ public final class BackupWriter {
             FileHasher.read(in::read, entry.sizeBytes() + 1, buffer, digest::update, piece -> {
                 advance(piece.remaining());
                 while (piece.hasRemaining()) {
-                    int unused = out.write(piece);
+                    var _ = out.write(piece);
                 }
             });
             isIntact = Sha256.of(digest.digest()).equals(entry.sha256());

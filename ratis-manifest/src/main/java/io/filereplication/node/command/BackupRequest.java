@@ -149,7 +149,7 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
 
         @Override
         public void repair(FileEntry entry) throws InterruptedException {
-            var unused = group.files().verify(entry, 0);
+            var _ = group.files().verify(entry, 0);
         }
 
         @Override

@@ -54,7 +54,7 @@ final class ClusterWait {
     /** Waits until this node has applied everything that is committed. For a command that has done nothing yet. */
     void awaitCurrent() throws InterruptedException, IOException, CommandFailure {
         try {
-            Void unused = await(group.files().awaitCurrent());
+            var _ = await(group.files().awaitCurrent());
         } catch (ExecutionException e) {
             throw FailureTranslator.of(e);
         }
@@ -64,7 +64,7 @@ final class ClusterWait {
     List<FileEntry> commit(FileChange change) throws InterruptedException, ExecutionException, IOException {
         List<FileEntry> entries = await(change.commitAsync(), () -> report(Writes.progress(change)));
         if (reportedBytes > 0) {
-            long unused = report(Writes.progress(change)); // completes the bar
+            var _ = report(Writes.progress(change)); // completes the bar
         }
         return entries;
     }

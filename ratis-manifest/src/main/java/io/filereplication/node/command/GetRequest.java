@@ -73,7 +73,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
      */
     private void awaitCurrent() throws IOException, InterruptedException {
         try {
-            Void unused = group.files().awaitCurrent().get(QUORUM_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+            var _ = group.files().awaitCurrent().get(QUORUM_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
         } catch (ExecutionException | TimeoutException e) {
             conversation.notice(
                     "No quorum confirms that this node is current, so the copy may lack the latest changes");

@@ -91,7 +91,7 @@ final class VerifyRequest {
                             ? ". 'fr restore' can bring them back while they are in the trash"
                             : ". This cannot be undone completely"));
         }
-        Void unused = group.acceptManifestAsync().get();
+        var _ = group.acceptManifestAsync().get();
     }
 
     /** For example "7 unregistered or displaced files with 5000000 bytes: a, b, c, d, e and 2 others". */

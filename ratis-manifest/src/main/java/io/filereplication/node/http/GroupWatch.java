@@ -92,7 +92,7 @@ final class GroupWatch {
         // hang.
         var responses = CompletableFuture.completedFuture(TIMEOUT)
                 .thenCompose(timeout -> Callbacks.forPlugin(members.get().nodes(timeout)));
-        CompletableFuture<Void> unused = Timeouts.failAfter(TIMEOUT.plusSeconds(1), responses)
+        var _ = Timeouts.failAfter(TIMEOUT.plusSeconds(1), responses)
                 .exceptionally(failure -> onlyThisNode())
                 .thenAccept(replies -> pending.complete(compare(replies)))
                 .exceptionally(failure -> {

@@ -72,7 +72,7 @@ record StatusPage(
         group().nodes().forEach((id, node) -> {
             group().late(node).ifPresent(problems::add);
             node.problemDetails()
-                    .forEach(problem -> reported.computeIfAbsent(problem, unused -> new ArrayList<>())
+                    .forEach(problem -> reported.computeIfAbsent(problem, _ -> new ArrayList<>())
                             .add(id.value()));
         });
         reported.forEach((problem, ids) ->

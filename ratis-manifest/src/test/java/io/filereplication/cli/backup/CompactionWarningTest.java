@@ -3,7 +3,6 @@ package io.filereplication.cli.backup;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.cli.Said;
-import io.filereplication.node.RunningNode;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.LocalCluster;
 import java.io.IOException;
@@ -186,7 +185,7 @@ class CompactionWarningTest {
 
     @Test
     void theLogIndexOfAnotherClusterIsNotCompared(@TempDir Path otherHome) throws Exception {
-        try (RunningNode unused = cluster.startFrNode(otherHome, Map.of())) {
+        try (var _ = cluster.startFrNode(otherHome, Map.of())) {
             Said.run("merged", arguments("put - @m", otherHome)).succeeds();
 
             assertThat(Said.run("", arguments("restore --from BACKUP", otherHome))

@@ -70,7 +70,7 @@ public final class BackupSyncs {
     }
 
     private static void write(Trace trace, Instant time) throws Exception {
-        var unused = new BackupWriter(new OtherDisk(), trace.directory().resolve(Backups.name(time, "")), "", "history")
+        var _ = new BackupWriter(new OtherDisk(), trace.directory().resolve(Backups.name(time, "")), "", "history")
                 .write();
     }
 

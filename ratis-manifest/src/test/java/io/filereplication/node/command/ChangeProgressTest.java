@@ -53,7 +53,7 @@ class ChangeProgressTest {
             client.begin(RequestProto.newBuilder().setChange(change).build());
             client.offer(Offer.of(source));
             assertThat(client.awaitCopied(reply -> {})).isTrue();
-            var unused = client.finish(reply -> {
+            var _ = client.finish(reply -> {
                 if (reply.getProgress().getTask().equals("replicating")) {
                     assertThat(reply.getProgress().getTotal()).isEqualTo(SIZE);
                     reported.add(reply.getProgress().getDone());

@@ -85,7 +85,7 @@ final class ConversationTest {
         ReplyProto largerThanTheSocketsBuffer = ReplyProto.newBuilder()
                 .setData(ByteString.copyFrom(new byte[3 << 20]))
                 .build();
-        var unused = serve((request, conversation) -> {
+        var _ = serve((request, conversation) -> {
             try {
                 conversation.reply(largerThanTheSocketsBuffer);
                 return Conversation.DONE;
@@ -104,7 +104,7 @@ final class ConversationTest {
 
     @Test
     void aCommandMayPauseBeforeItSelectsFiles() throws IOException {
-        var unused = serve((request, conversation) -> {
+        var _ = serve((request, conversation) -> {
             try {
                 while (conversation.nextSelection().isEmpty()) {
                     conversation.notice("next page");
@@ -128,7 +128,7 @@ final class ConversationTest {
     void aStalledUploadLosesItsConnection() throws IOException {
         FutureTask<?> served = serve((request, conversation) -> {
             try {
-                var unused = conversation.nextUpload();
+                var _ = conversation.nextUpload();
                 return Conversation.DONE;
             } catch (IOException e) {
                 throw FailureTranslator.of(e);
