@@ -2,11 +2,11 @@ package io.filereplication.cluster;
 
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
-import io.filereplication.client.GroupClient;
-import io.filereplication.client.MemberConnections;
-import io.filereplication.client.MemberPolls;
 import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.StateMachineObserver;
+import io.filereplication.rpc.GroupClient;
+import io.filereplication.rpc.MemberConnections;
+import io.filereplication.rpc.MemberPolls;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
 import io.filereplication.workaround.HostNames;

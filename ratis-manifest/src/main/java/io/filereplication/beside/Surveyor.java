@@ -1,6 +1,6 @@
 package io.filereplication.beside;
 
-import io.filereplication.client.AdminClient;
+import io.filereplication.rpc.AdminClient;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.SerialExecutor;

@@ -1,7 +1,6 @@
 package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
-import io.filereplication.client.AdminClient;
 import io.filereplication.fetch.AuthenticatedFetcher;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.ids.MemberName;
@@ -9,6 +8,7 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.membership.JoinHandler;
 import io.filereplication.membership.LogIdentity;
 import io.filereplication.membership.RaftMembership;
+import io.filereplication.rpc.AdminClient;
 import io.filereplication.status.JoinRequest;
 import java.io.IOException;
 import java.time.Duration;

@@ -2,12 +2,12 @@ package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
-import io.filereplication.client.AdminClient;
-import io.filereplication.client.MemberConnections;
-import io.filereplication.client.MemberPolls;
 import io.filereplication.disk.InodeReserve;
 import io.filereplication.log.MemoryShortages;
 import io.filereplication.metrics.NodeMetrics;
+import io.filereplication.rpc.AdminClient;
+import io.filereplication.rpc.MemberConnections;
+import io.filereplication.rpc.MemberPolls;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.setup.PeerDiscovery;
 import io.filereplication.setup.ServerPorts;

@@ -44,7 +44,7 @@ final class Namespace {
     static final int MAX_PAGE_CHARS = 256 * 1024;
 
     /**
-     * Like any marker, this file makes every node keep Last-Modified from going back. {@code client.S3Files} has that
+     * Like any marker, this file makes every node keep Last-Modified from going back. {@code write.S3Files} has that
      * rule.
      */
     private static final FilePath SERVED = FilePath.of(FilePath.HIDDEN_PREFIX + "s3/served");

@@ -1,7 +1,7 @@
 package io.filereplication.setup;
 
-import io.filereplication.client.ServiceAddresses;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.rpc.ServiceAddresses;
 import io.filereplication.stream.AddressBook;
 import java.io.IOException;
 import java.net.InetAddress;

@@ -1,7 +1,7 @@
 package io.filereplication.setup;
 
-import io.filereplication.client.AdminClient;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.rpc.AdminClient;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.workaround.InterceptedCall;
 import java.io.IOException;

@@ -1,6 +1,6 @@
 package io.filereplication.setup;
 
-import static io.filereplication.client.ServiceAddresses.isOwnPort;
+import static io.filereplication.rpc.ServiceAddresses.isOwnPort;
 
 import java.io.IOException;
 import java.net.InetAddress;

@@ -1,4 +1,4 @@
-package io.filereplication.client;
+package io.filereplication.rpc;
 
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;

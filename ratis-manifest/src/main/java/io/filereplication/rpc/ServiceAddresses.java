@@ -1,4 +1,4 @@
-package io.filereplication.client;
+package io.filereplication.rpc;
 
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;

@@ -1,4 +1,4 @@
-package io.filereplication.client;
+package io.filereplication.rpc;
 
 import static org.assertj.core.api.Assertions.assertThat;
 

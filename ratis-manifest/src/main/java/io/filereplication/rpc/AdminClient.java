@@ -1,7 +1,7 @@
-package io.filereplication.client;
+package io.filereplication.rpc;
 
-import io.filereplication.client.MemberConnections.AdminCall;
 import io.filereplication.log.Reasons;
+import io.filereplication.rpc.MemberConnections.AdminCall;
 import io.filereplication.time.Timeouts;
 import java.io.IOException;
 import java.time.Duration;
