@@ -1,6 +1,7 @@
 package io.filereplication.membership;
 
 import io.filereplication.NodeId;
+import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.LogHistory;
@@ -8,6 +9,7 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Session;
 import io.filereplication.status.MemberLog;
 import io.filereplication.status.MemberLog.Commit;
+import io.filereplication.workaround.ConfigurationFileFix;
 import io.filereplication.workaround.ElectionPause;
 import io.filereplication.workaround.StartingVoterFix;
 import java.io.IOException;
@@ -271,6 +273,12 @@ final class LocalLog {
         return unlessClosed(() -> readPosition(before));
     }
 
+    /** Makes {@code raft-meta.conf} durable, because Ratis does not fsync its rename. Blocks. */
+    void syncConfiguration() throws IOException {
+        DurableFiles.LOCAL.sync(
+                division.getRaftStorage().getStorageDir().getCurrentDir().toPath());
+    }
+
     private @Nullable LogPosition readPosition(@Nullable LogPosition before) throws IOException {
         TermIndex last = log.getTermIndex(log.getFlushIndex());
         if (last == null) {
@@ -280,15 +288,16 @@ final class LocalLog {
                 division.getRaftStorage().getMetadataFile().getMetadata();
         RaftConfiguration configuration = division.getRaftConf();
         long index = configuration.getLogEntryIndex();
-        // Ratis writes raft-meta.conf while it applies the entry.
-        boolean isStored = index <= appliedIndex() && log.getTermIndex(index) != null;
+        long knownIndex = before == null ? RaftLog.INVALID_LOG_INDEX : before.configurationIndex();
+        boolean isNewlyApplied = index != knownIndex && index <= appliedIndex() && log.getTermIndex(index) != null;
         return new LogPosition(
                 self,
                 history(),
                 metadata.getTerm(),
                 !metadata.getVotedFor().toString().isEmpty(),
                 last,
-                isStored ? index : before == null ? RaftLog.INVALID_LOG_INDEX : before.configurationIndex(),
+                // Ratis writes raft-meta.conf while it applies the entry, but 3.3.0 ignores a failure.
+                isNewlyApplied && ConfigurationFileFix.isStored(division, index) ? index : knownIndex,
                 hasOtherVoters(configuration),
                 RaftLog.INVALID_LOG_INDEX,
                 Commits.withFingerprints(

@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  * @param term the term in {@code raft-meta}
  * @param hasVoted true if the node has voted in that term
  * @param lastEntry the last entry on the disk
- * @param configurationIndex the index of the last configuration that was applied from the log, or -1
+ * @param configurationIndex the index of the last configuration from the log that {@code raft-meta.conf} has, or -1
  * @param hasOtherVoters true if that configuration has a voter besides this node
  * @param lostIndex an index that the log once reached according to another member, but no longer contains, or -1
  * @param commits see {@link Commits}

@@ -34,11 +34,11 @@ import org.slf4j.LoggerFactory;
  * Records the {@link LogPosition} below the storage root, so that a node notices at its start if its Raft directory has
  * been rolled back. Ratis cannot notice that: a log without its last segments looks like the log of a slow follower.
  *
- * <p>The position is recorded asynchronously and is never ahead of the Raft directory, so Raft never waits for the disk
- * of the files. It is written right after each change, which survives a kill, and fsynced once a second. As a result, a
- * rollback goes unnoticed if it loses only the last milliseconds before a kill. {@link Participation#withdraw} covers a
- * clean stop. The journal cannot replace the record, because it knows neither the term nor the entries whose files are
- * not published.
+ * <p>The position is recorded asynchronously, so Raft never waits for the disk of the files. It is never ahead of the
+ * durable state of the Raft directory, so a power loss does not look like a rollback. It is written right after each
+ * change, which survives a kill, and fsynced once a second. As a result, a rollback goes unnoticed if it loses only the
+ * last milliseconds before a kill. {@link Participation#withdraw} covers a clean stop. The journal cannot replace the
+ * record, because it knows neither the term nor the entries whose files are not published.
  *
  * <p>A node whose log is behind the recorded position keeps its id, because a new id would need an operator wherever
  * ids are fixed. The commit indexes that Ratis reports cannot prove a loss, because a follower may report more than it
@@ -267,7 +267,7 @@ public final class LogWitness implements AutoCloseable {
         synchronized (this) {
             hasLoss = true;
             try {
-                LogPosition known = recorded != null ? recorded : isClosed ? null : local.position(null);
+                LogPosition known = recorded != null ? recorded : isClosed ? null : durablePosition(local, null);
                 if (known != null && !isClosed && known.lostIndex() < index) {
                     recorded = known.withLostIndex(index);
                     write(known.withLostIndex(index).toBytes());
@@ -299,7 +299,7 @@ public final class LogWitness implements AutoCloseable {
                 && before.history().equals(local.history())
                 && !(before.equals(former) && local.isOnlyVoter());
         try {
-            LogPosition position = isClosed || hasLoss ? null : local.position(continues ? before : null);
+            LogPosition position = isClosed || hasLoss ? null : durablePosition(local, continues ? before : null);
             if (position != null && !position.equals(before)) {
                 write(position.toBytes());
                 recorded = position;
@@ -308,6 +308,16 @@ public final class LogWitness implements AutoCloseable {
         } catch (IOException e) {
             log.failure(LOG, "cannot write {}, so a loss of log entries may go unnoticed: {}", file, Reasons.of(e));
         }
+    }
+
+    /** The entries and the term of a position are durable already, but a new configuration is not. */
+    private @Nullable LogPosition durablePosition(LocalLog local, @Nullable LogPosition continued) throws IOException {
+        LogPosition before = recorded;
+        LogPosition position = local.position(continued);
+        if (position != null && (before == null || before.configurationIndex() != position.configurationIndex())) {
+            local.syncConfiguration();
+        }
+        return position;
     }
 
     /**

@@ -2,6 +2,7 @@ package io.filereplication.setup;
 
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Ticker;
+import io.filereplication.workaround.DurableVoteFix;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;
@@ -47,8 +48,9 @@ public final class LocalServer {
         return deadline != null && !deadline.isOver();
     }
 
-    /** Records the server that has initialized a state machine. */
+    /** Records the server that has initialized a state machine. The first call may wait for the disk. */
     public void onInitialized(RaftServer server) {
+        DurableVoteFix.apply(server);
         initializing = server;
     }
 

@@ -70,6 +70,11 @@ public final class ConfigurationFileFix {
         return applied != null && index <= applied.getIndex() && storedIndex(fileOf(division)) < index;
     }
 
+    /** Returns true if the file has the configuration at {@code index}, or a later one. Blocks. */
+    public static boolean isStored(RaftServer.Division division, long index) throws IOException {
+        return storedIndex(fileOf(division)) >= index;
+    }
+
     private static long storedIndex(Path file) throws IOException {
         try {
             LogEntryProto stored = LogEntryProto.parseFrom(Files.readAllBytes(file));

@@ -12,11 +12,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.ConcurrentMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
@@ -26,10 +28,13 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.leader.LeaderState;
 import org.apache.ratis.server.leader.LogAppender;
 import org.apache.ratis.server.raftlog.RaftLogIndex;
+import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.util.AwaitToRun;
 import org.apache.ratis.util.LifeCycle;
+import org.apache.ratis.util.MemoizedCheckedSupplier;
 import org.apache.ratis.util.TimeDuration;
+import org.apache.ratis.util.function.CheckedSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -217,7 +222,21 @@ public final class PrivateAccess {
             method("RaftServerImpl", "setRole", void.class, RaftPeerRole.class, Object.class),
             method("RaftServerImpl", "changeToCandidate", void.class, boolean.class));
 
+    static final PrivateAccess DURABLE_VOTE = new PrivateAccess(
+            "a power loss can take back a vote, so that a group may elect two leaders or none",
+            "mount the Raft directory with the option dirsync",
+            field("RaftServerProxy", "impls", Object.class),
+            field("RaftServerProxy", "implExecutor", Supplier.class),
+            field("RaftServerProxy", "stateMachineRegistry", StateMachine.Registry.class),
+            field("RaftServerProxy$ImplMap", "map", ConcurrentMap.class),
+            field("RaftServerImpl", "state", Object.class),
+            field("ServerState", "raftStorage", MemoizedCheckedSupplier.class),
+            field("util.MemoizedCheckedSupplier", "initializer", CheckedSupplier.class),
+            field("server.storage.RaftStorageImpl", "metaFile", Object.class),
+            field("server.storage.RaftStorageImpl$MetaFile", "ref", AtomicReference.class));
+
     private static final List<PrivateAccess> ALL = List.of(
+            DURABLE_VOTE,
             ELECTION_PAUSE,
             LISTENER_STAGING,
             LISTENER_ROLE,

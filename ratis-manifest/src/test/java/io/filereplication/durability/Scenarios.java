@@ -10,6 +10,7 @@ import io.filereplication.shipping.InstallationSyncs;
 import io.filereplication.snapshot.SnapshotSyncs;
 import io.filereplication.store.StoreSyncs;
 import io.filereplication.undo.UndoSyncs;
+import io.filereplication.workaround.VoteSyncs;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.lang.reflect.InvocationTargetException;
@@ -30,6 +31,7 @@ final class Scenarios {
             ManifestSyncs.class,
             InstallationSyncs.class,
             MembershipSyncs.class,
+            VoteSyncs.class,
             RecoverySyncs.class,
             PluginSyncs.class,
             UndoSyncs.class,

@@ -130,6 +130,11 @@ public final class Trace {
                     .anyMatch(method.asMatchPredicate()));
         }
 
+        /** Selects the calls on {@code parent} and on the files below it. */
+        public Calls in(Path parent) {
+            return filter(call -> call.paths().stream().anyMatch(path -> path.startsWith(parent)));
+        }
+
         /** Selects the calls whose line contains {@code regex}. */
         public Calls containing(String regex) {
             return filter(call -> Pattern.compile(regex).matcher(lineOf(call)).find());

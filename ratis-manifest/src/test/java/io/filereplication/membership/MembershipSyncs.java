@@ -1,5 +1,6 @@
 package io.filereplication.membership;
 
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FilePath;
@@ -22,6 +23,9 @@ import java.util.List;
 import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -140,6 +144,7 @@ public final class MembershipSyncs {
                         witness.sync();
                     })
                     .is("""
+                    fsync n1/raft/<uuid>/current
                     create .filereplication/log-position
                     write .filereplication/log-position
                     fsync .filereplication
@@ -176,6 +181,42 @@ public final class MembershipSyncs {
                         """);
             }
         }
+    }
+
+    public static void thePositionNamesOnlyADurableConfiguration(Trace trace) throws Exception {
+        Files.createDirectory(trace.directory().resolve(FilePath.RESERVED_SEGMENT));
+        try (RaftServer server = onlyVoter(trace, new BaseStateMachine());
+                LogWitness witness = new LogWitness(SELF, trace.directory(), null, LOG)) {
+            server.start();
+            LocalLog log = awaitLog(server);
+            // Ratis 3.3.0 applies a configuration although it could not store it.
+            Path file = trace.directory().resolve("n1/raft/" + GROUP.getUuid() + "/current/raft-meta.conf");
+            byte[] stored = Files.readAllBytes(file);
+            Files.write(file, new byte[0]);
+            witness.record(log);
+            assertThat(recordedConfiguration(trace)).isEqualTo(-1);
+
+            Files.write(file, stored);
+            trace.of(() -> witness.record(log)).is("""
+                    fsync n1/raft/<uuid>/current
+                    write .filereplication/log-position
+                    """);
+            assertThat(recordedConfiguration(trace)).isZero();
+
+            long flushed = log.flushedIndex();
+            try (RaftClient client = RaftClient.newBuilder()
+                    .setRaftGroup(log.division.getGroup())
+                    .setProperties(new RaftProperties())
+                    .build()) {
+                assertThat(client.io().send(Message.valueOf("entry")).getLogIndex())
+                        .isGreaterThan(flushed);
+            }
+            trace.of(() -> witness.record(log)).is("write .filereplication/log-position");
+        }
+    }
+
+    private static long recordedConfiguration(Trace trace) {
+        return Objects.requireNonNull(LogWitness.read(trace.directory(), LOG)).configurationIndex();
     }
 
     private static RaftServer onlyVoter(Trace trace, BaseStateMachine machine) throws IOException {
