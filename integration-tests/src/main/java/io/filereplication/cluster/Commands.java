@@ -239,8 +239,8 @@ public final class Commands implements AutoCloseable {
         if (jar.equals(built)) {
             command.addAll(javaOptions);
         }
-        // As in bin/fr. Java 24 and newer write a warning to the standard error otherwise.
-        command.add("-Dsun.misc.unsafe.memory.access=allow");
+        // As in bin/fr. Java writes a warning to the standard error otherwise.
+        command.add("--sun-misc-unsafe-memory-access=allow");
         return command;
     }
 

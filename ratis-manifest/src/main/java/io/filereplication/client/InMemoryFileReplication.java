@@ -42,6 +42,7 @@ import io.filereplication.write.WriterSettings;
 import io.filereplication.write.Writes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.channels.Channels;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.channels.SeekableByteChannel;
 import java.nio.file.FileAlreadyExistsException;
@@ -188,13 +189,8 @@ public class InMemoryFileReplication implements FileReplication {
 
     private record Content(ByteString bytes, PrefixDigests digests) {
         static Content read(PutSource source) throws IOException, StorageException {
-            // Channels.newInputStream would wait for the source inside a monitor.
-            ByteString.Output read = ByteString.newOutput();
-            ByteBuffer buffer = ByteBuffer.allocate(COPY_BYTES);
-            while (source.channel().read(buffer.clear()) >= 0) {
-                read.write(buffer.array(), 0, buffer.position());
-            }
-            ByteString bytes = read.toByteString();
+            // Not closed, because that would close the channel.
+            ByteString bytes = ByteString.readFrom(Channels.newInputStream(source.channel()));
             source.check().requireUnchanged(bytes.size());
             return of(bytes);
         }

@@ -25,8 +25,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.concurrent.locks.Lock;
-import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -620,8 +618,6 @@ public final class MemberConnections implements AutoCloseable {
             private final ManagedChannel sentOn;
             private final Queue<RequestStream> home;
             private final ClientCall<RaftClientRequestProto, RaftClientReplyProto> call;
-            /** Not a monitor, because a virtual thread may wait for a lock of Netty's allocator while it sends. */
-            private final Lock calling = new ReentrantLock();
 
             /** The reply to the present request, or to the next one. */
             private volatile CompletableFuture<RaftClientReplyProto> reply = new CompletableFuture<>();
@@ -635,32 +631,25 @@ public final class MemberConnections implements AutoCloseable {
 
             CompletableFuture<RaftClientReplyProto> send(RaftClientRequestProto request) {
                 CompletableFuture<RaftClientReplyProto> awaited = reply;
-                useCall(() -> {
+                synchronized (this) {
                     call.request(1);
                     call.sendMessage(request);
-                });
+                }
                 return within(reserveTimeFor(request.getMessage().getContent().size()), awaited, this::timedOut);
             }
 
             private void timedOut() {
-                useCall(() -> call.cancel("no reply", null));
+                synchronized (this) {
+                    call.cancel("no reply", null);
+                }
                 endStreams();
                 if (isSilent()) {
                     sentOn.enterIdle();
                 }
             }
 
-            void end() {
-                useCall(call::halfClose);
-            }
-
-            private void useCall(Runnable step) {
-                calling.lock();
-                try {
-                    step.run();
-                } finally {
-                    calling.unlock();
-                }
+            synchronized void end() {
+                call.halfClose();
             }
 
             @Override

@@ -290,7 +290,8 @@ public final class LocalDisk implements Disk {
             }
         }
         if (folding != null && !place(name).toString().endsWith(name)) {
-            // Java 17 on macOS composes the names that it lists, so the file would seem to be its own twin.
+            // With jdk.nio.path.useNormalizationFormD, Java on macOS composes the names that it lists, so the file
+            // would seem to be its own twin.
             throw new StorageException(
                     StorageException.Kind.IN_THE_WAY,
                     "Java changes the spelling of " + name + ": use Unicode's form NFC");

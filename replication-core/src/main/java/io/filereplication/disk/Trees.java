@@ -98,14 +98,11 @@ public final class Trees {
      * one {@code chmod} admits other users.
      */
     public static void createPrivate(Path directory) throws IOException {
-        // Early updates of Java 17 fail to "create" a symbolic link to a directory.
         Path above = directory.toAbsolutePath().getParent();
-        if (above != null && !Files.isDirectory(above)) {
+        if (above != null) {
             Files.createDirectories(above);
         }
-        if (!Files.isDirectory(directory)) {
-            Files.createDirectories(directory, OWNER_ONLY);
-        }
+        Files.createDirectories(directory, OWNER_ONLY);
     }
 
     /**

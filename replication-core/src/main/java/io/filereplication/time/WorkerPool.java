@@ -40,7 +40,7 @@ public final class WorkerPool {
     /**
      * Tracks the threads until they have ended, because an executor reports its termination slightly earlier. Weak, so
      * that threads that have ended or could not start are forgotten. Overriding {@link Thread#start} would not track
-     * them, because the executors of Java 21 do not call that method.
+     * them, because Java's executors do not call that method.
      */
     private final Set<Thread> threads = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
 

@@ -70,7 +70,7 @@ final class FoldingTest {
         }
     }
 
-    /** This configuration composes the names that it shows, as Java 17 does on macOS. */
+    /** This configuration composes the names that it shows, as Java can do on macOS. */
     @Test
     void aNameThatJavaWouldListInAnotherSpellingIsBlocked() throws Exception {
         try (Disk disk = open(Configuration.osX().toBuilder())) {
