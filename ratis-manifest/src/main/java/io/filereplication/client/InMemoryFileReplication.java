@@ -592,7 +592,7 @@ public class InMemoryFileReplication implements FileReplication {
             var _ = failure.call();
         }
         List<FileEntry> entries;
-        Map<CompletableFuture<FileEntry>, FileEntry> arrived = new LinkedHashMap<>();
+        List<Runnable> arrivals = new ArrayList<>();
         synchronized (this) {
             Map<FilePath, FileEntry> present = Writer.entriesOf(change, manifest);
             Outcome outcome = applyToManifest(change);
@@ -610,13 +610,13 @@ public class InMemoryFileReplication implements FileReplication {
             for (FileEntry entry : entries) {
                 CompletableFuture<FileEntry> waiting = awaited.remove(entry.path());
                 if (waiting != null) {
-                    arrived.put(waiting, entry);
+                    arrivals.add(() -> waiting.complete(entry));
                 }
             }
         }
         // The views come last, because a node does not promise them to the other callbacks either.
         deliverEvents();
-        arrived.forEach(CompletableFuture::complete);
+        arrivals.forEach(Runnable::run);
         followers.replaced(); // each follower compares its files
         return entries;
     }

@@ -261,18 +261,14 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
     }
 
     private static @Nullable RaftRpcRequestProto request(Object message) {
-        if (message instanceof AppendEntriesRequestProto entries) {
-            return entries.getServerRequest();
-        } else if (message instanceof RequestVoteRequestProto vote) {
-            return vote.getServerRequest();
-        } else if (message instanceof InstallSnapshotRequestProto snapshot) {
-            return snapshot.getServerRequest();
-        } else if (message instanceof StartLeaderElectionRequestProto election) {
-            return election.getServerRequest();
-        } else if (message instanceof ReadIndexRequestProto read) {
-            return read.getServerRequest();
-        }
-        return null;
+        return switch (message) {
+            case AppendEntriesRequestProto entries -> entries.getServerRequest();
+            case RequestVoteRequestProto vote -> vote.getServerRequest();
+            case InstallSnapshotRequestProto snapshot -> snapshot.getServerRequest();
+            case StartLeaderElectionRequestProto election -> election.getServerRequest();
+            case ReadIndexRequestProto read -> read.getServerRequest();
+            default -> null;
+        };
     }
 
     /** Returns the sender's address from its message, or null. */

@@ -145,6 +145,7 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
         return listed.named(name, all());
     }
 
+    @SuppressWarnings("ReferenceEquality") // Ratis creates a new object for each configuration.
     private CachedMembers cachedMembers() {
         RaftConfiguration configuration = configuration();
         if (configuration == null) {

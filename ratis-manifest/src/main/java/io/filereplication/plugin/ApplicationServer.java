@@ -38,6 +38,7 @@ final class ApplicationServer implements InvocationHandler {
     }
 
     @Override
+    @SuppressWarnings("ReferenceEquality") // Implements equals for the proxy.
     public @Nullable Object invoke(Object proxy, Method method, Object[] arguments) throws Throwable {
         return switch (method.getName()) {
             case "start" -> {

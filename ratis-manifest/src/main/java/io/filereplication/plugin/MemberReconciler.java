@@ -52,7 +52,7 @@ record MemberReconciler(GroupParts parts, Step.Change change, Consumer<String> o
             // Ratis would let a leader that becomes a listener go on leading.
             RaftPeer successor = Collections.max(
                     change.wanted().voters(),
-                    Comparator.comparing(
+                    Comparator.comparingInt(
                             voter -> Objects.requireNonNull(change.present().find(voter.getId()))
                                     .getPriority()));
             parts.leadership

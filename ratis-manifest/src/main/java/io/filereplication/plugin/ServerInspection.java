@@ -52,6 +52,7 @@ final class ServerInspection {
     private final Map<RaftGroupId, Registered> registered = new ConcurrentHashMap<>();
 
     /** {@code own} is null for a group that the application does not have any more. */
+    @SuppressWarnings("ReferenceEquality") // The application's state machine may define equals.
     private record Registered(@Nullable StateMachine own, StateMachine returned) {
         /** Returns false if the server got the application's state machine instead of the wrapper. */
         boolean isUsedBy(RaftServer.Division division) {

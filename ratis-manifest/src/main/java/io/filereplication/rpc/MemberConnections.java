@@ -537,6 +537,7 @@ public final class MemberConnections implements AutoCloseable {
         }
 
         /** Returns false if the stream is not needed, or is older than the last {@link #endStreams}. */
+        @SuppressWarnings("ReferenceEquality") // Each generation of streams has its own queue.
         private synchronized boolean keep(RequestStream stream) {
             return stream.home == idle && idle.size() < MAX_IDLE_STREAMS && idle.add(stream);
         }

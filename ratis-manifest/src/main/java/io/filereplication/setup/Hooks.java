@@ -35,10 +35,10 @@ public final class Hooks {
     }
 
     boolean isCustomizerReplaced() {
-        return GrpcConfigKeys.Server.servicesCustomizer(parameters) != customizer;
+        return !customizer.equals(GrpcConfigKeys.Server.servicesCustomizer(parameters));
     }
 
     boolean isResolverReplaced() {
-        return RaftServerConfigKeys.DataStream.serverApiResolver(parameters) != resolver;
+        return !resolver.equals(RaftServerConfigKeys.DataStream.serverApiResolver(parameters));
     }
 }

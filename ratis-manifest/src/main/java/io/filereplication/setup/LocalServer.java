@@ -61,6 +61,7 @@ public final class LocalServer {
      * @return false if the plugin was started with this server before
      * @throws IllegalStateException if the plugin was started with another server
      */
+    @SuppressWarnings("ReferenceEquality") // The application's server may define equals.
     public synchronized boolean onStarted(RaftServer server, boolean exposed) {
         RaftServer before = started;
         if (before == null) {

@@ -102,7 +102,7 @@ public record SnapshotGate(Function<RaftGroupId, @Nullable ShippedGroup> groups,
                 }
             }
 
-            /** Ratis closes the call here, so the reply must be sent before. */
+            // Ratis closes the call here, so the reply must be sent before.
             @Override
             public void onHalfClose() {
                 synchronized (this) {

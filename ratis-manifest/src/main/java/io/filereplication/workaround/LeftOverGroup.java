@@ -42,9 +42,7 @@ public final class LeftOverGroup {
      */
     public static StateMachine stateMachine(long purgedIndex, String advice, Runnable afterRemoval) {
         return new BaseStateMachine() {
-            /**
-             * Without a snapshot, Ratis would wait for the purged entries in a busy loop, and never close the group.
-             */
+            // Without a snapshot, Ratis would wait for the purged entries in a busy loop, and never close the group.
             @Override
             public @Nullable SnapshotInfo getLatestSnapshot() {
                 return purgedIndex < 0 ? null : new FileListSnapshotInfo(List.of(), 0, purgedIndex);

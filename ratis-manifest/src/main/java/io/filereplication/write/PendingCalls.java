@@ -15,6 +15,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.function.Consumer;
 
 /** Unfinished calls of the application. They fail when the node rejects calls, so nobody waits in vain. Thread-safe. */
+@SuppressWarnings({"UndefinedEquals", "CollectionUndefinedEquality"}) // Calls are compared by identity.
 final class PendingCalls {
     private final Writer writer;
     /** In the order of the calls, so that a simulation can repeat a close. */
@@ -26,7 +27,6 @@ final class PendingCalls {
     }
 
     /** Passes the {@link Writer#refusal} to {@code abort}, at least once, if there is one before {@code call} ends. */
-    @SuppressWarnings("CollectionUndefinedEquality") // Calls are compared by identity.
     void track(CompletableFuture<?> call, Consumer<ChangeRefusedException> abort) {
         aborts.put(call, abort);
         var _ = call.whenComplete((result, failure) -> aborts.remove(call));

@@ -189,7 +189,7 @@ final class HoldRouter {
         @Override
         public Watch watch(NodeId source, long position, FileEntry last, Workers workers) {
             return new Watch() {
-                /** The fetch is measured if its first peer has sent all bytes. */
+                // The fetch is measured if its first peer has sent all bytes.
                 @Override
                 public void received(long count) {
                     receivedBytes += relay == null || isRelay(source) ? count : 0;
@@ -203,7 +203,7 @@ final class HoldRouter {
                     return isRelay(source) && ticker.nanoTime() - startNanos >= overdueNanos;
                 }
 
-                /** Measures the round trip after a fetch, when the fewest bytes are queued before the response. */
+                // Measures the round trip after a fetch, when the fewest bytes are queued before the response.
                 @Override
                 public void close() {
                     if (hops > 1 && receivedBytes == bytes && origin.takeProbeTurn()) {

@@ -18,7 +18,7 @@ public final class OriginFirstResolver implements PeerResolver {
     private static final Comparator<Candidate> BEST_FIRST = Comparator.comparing(Candidate::badCopy)
             .thenComparing(Candidate::condition)
             .thenComparing(candidate -> !candidate.isOrigin())
-            .thenComparing(Candidate::spread)
+            .thenComparingInt(Candidate::spread)
             .thenComparing(Candidate::peer);
 
     private final NodeId self;

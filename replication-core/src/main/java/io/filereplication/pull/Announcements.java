@@ -66,7 +66,7 @@ public final class Announcements {
      * switches.
      */
     public void switched(Switched effect) {
-        if (events == FileEvents.NONE) {
+        if (FileEvents.NONE.equals(events)) {
             return;
         }
         List<FileEntry> published = withoutHidden(effect.published());
@@ -107,7 +107,7 @@ public final class Announcements {
         } else {
             log.info(LOG, "not caught up any more: the status of this node says why");
         }
-        if (events != FileEvents.NONE) {
+        if (!FileEvents.NONE.equals(events)) {
             add(new Event(1, () -> call("onReadinessChanged", ready, () -> events.onReadinessChanged(ready))));
             if (isRestart.getAsBoolean()) {
                 add(missedEvent(0)); // a full queue drops this event, but then has its own

@@ -413,6 +413,7 @@ public final class SnapshotDownload {
         pause("No member has offered a snapshot that ends at log entry " + leastIndex + " or later: " + offers);
     }
 
+    @SuppressWarnings("ReferenceEquality") // A later attempt may have an equal state.
     private void fetch(SnapshotOffer offer) {
         long index = offer.id().index();
         if (index < leastIndex) {
@@ -558,6 +559,7 @@ public final class SnapshotDownload {
         });
     }
 
+    @SuppressWarnings("ReferenceEquality") // A later state may be equal.
     private void ifStillIn(State starter, Runnable transition) {
         if (state == starter) {
             transition.run();

@@ -77,7 +77,7 @@ public final class SharedThreads {
             workers = new WorkerPool(name, onError);
             ThreadFactory factory = body -> workers.own(new Thread(workers.reporting(body), name + "-timer"));
             timer = new ScheduledThreadPoolExecutor(1, factory, new ThreadPoolExecutor.DiscardPolicy()) {
-                /** The future would swallow an error, and the due task would be lost in silence. */
+                // The future would swallow an error, and the due task would be lost in silence.
                 @Override
                 public ScheduledFuture<?> schedule(Runnable task, long delay, TimeUnit unit) {
                     return super.schedule(workers.reporting(task), delay, unit);

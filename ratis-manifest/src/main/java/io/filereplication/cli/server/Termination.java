@@ -22,6 +22,7 @@ final class Termination {
     private Termination() {}
 
     /** Runs {@code onFirst} on the first signal. A second signal ends the JVM at once. */
+    @SuppressWarnings("ReferenceEquality") // Implements equals for the proxy.
     static void listen(Runnable onFirst) {
         try {
             Class<?> signalClass = Class.forName("sun.misc.Signal");
