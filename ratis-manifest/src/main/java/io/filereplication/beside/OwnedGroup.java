@@ -263,21 +263,26 @@ final class OwnedGroup {
         }
 
         Step step = rules.apply(facts);
-        if (step instanceof Step.Wait || step instanceof Step.Rest) {
-            publish(facts, step instanceof Step.Wait wait ? wait.reason() : null);
-            // A deletion is still open only if it waits for a survey, or if the server has the group again.
-            due.stream()
-                    .filter(call -> call.deletion().isEmpty() || !facts.isLeaving())
-                    .forEach(call -> end(call, facts, Optional.of("the server has that group again")));
-            rest(step, facts);
-        } else if (step instanceof Step.Keep keep) {
-            end(deletion.orElseThrow(), facts, Optional.of(keep.reason()));
-            proceed();
-        } else if (step instanceof Step.Delete) {
-            delete(deletion.orElseThrow(), facts);
-        } else {
-            take(step, facts);
+        switch (step) {
+            case Step.Wait wait -> pause(step, wait.reason(), due, facts);
+            case Step.Rest _ -> pause(step, null, due, facts);
+            case Step.Keep(String reason) -> {
+                end(deletion.orElseThrow(), facts, Optional.of(reason));
+                proceed();
+            }
+            case Step.Delete _ -> delete(deletion.orElseThrow(), facts);
+            case Step.Start start -> start(start, facts);
+            case Step.Update update -> take(update, facts);
         }
+    }
+
+    private void pause(Step step, @Nullable String reason, List<Call> due, Facts facts) {
+        publish(facts, reason);
+        // A deletion is still open only if it waits for a survey, or if the server has the group again.
+        due.stream()
+                .filter(call -> call.deletion().isEmpty() || !facts.isLeaving())
+                .forEach(call -> end(call, facts, Optional.of("the server has that group again")));
+        rest(step, facts);
     }
 
     /** The part of an inspection whose change makes the surveys out of date. */
@@ -290,12 +295,8 @@ final class OwnedGroup {
                 Replica.leads(files));
     }
 
-    private void take(Step step, Facts facts) {
+    private void take(Step.Update step, Facts facts) {
         LocalGroup target = group;
-        if (step instanceof Step.Start start) {
-            start(start, facts);
-            return;
-        }
         if (step instanceof Step.Release && facts.survey() != null) {
             Departure.possibleSplit(facts, facts.survey())
                     .ifPresent(
@@ -312,26 +313,26 @@ final class OwnedGroup {
     }
 
     /** Runs on a worker. A crash after any write leaves facts from which the same step follows, or a later one. */
-    private GroupRecord apply(Step step, LocalGroup target, GroupRecord stored) throws IOException {
-        if (step instanceof Step.Store store) {
-            return store(stored, store.record());
-        }
-        if (step instanceof Step.UndoArrival) {
-            target.forgetLastLog();
-            return store(stored, stored.with(stored.origin().upToDate()));
-        }
-        if (step instanceof Step.Retire) {
-            target.retireRoot(stored.history());
-            target.retireLog(stored.history());
-            return store(stored, stored.withoutFiles());
-        }
-        if (step instanceof Step.Release) {
-            target.close();
-            return target.kind() == LocalGroup.Kind.INSIDE
-                    ? stored
-                    : withHistory(target, store(stored, stored.in(GroupRecord.State.UNUSED)));
-        }
-        return open(target, stored);
+    private GroupRecord apply(Step.Update step, LocalGroup target, GroupRecord stored) throws IOException {
+        return switch (step) {
+            case Step.Store(GroupRecord next) -> store(stored, next);
+            case Step.UndoArrival _ -> {
+                target.forgetLastLog();
+                yield store(stored, stored.with(stored.origin().upToDate()));
+            }
+            case Step.Retire _ -> {
+                target.retireRoot(stored.history());
+                target.retireLog(stored.history());
+                yield store(stored, stored.withoutFiles());
+            }
+            case Step.Release _ -> {
+                target.close();
+                yield target.kind() == LocalGroup.Kind.INSIDE
+                        ? stored
+                        : withHistory(target, store(stored, stored.in(GroupRecord.State.UNUSED)));
+            }
+            case Step.Open _ -> open(target, stored);
+        };
     }
 
     private static GroupRecord open(LocalGroup target, GroupRecord stored) throws IOException {

@@ -62,19 +62,22 @@ public sealed interface Step {
     /** The members of the application's group, and those of the file group that follows it. */
     record Change(GroupMembers wanted, GroupMembers present) {}
 
-    record Store(GroupRecord record) implements Step {}
+    /** A step that a worker takes, and that results in the record which counts from then on. */
+    sealed interface Update extends Step {}
+
+    record Store(GroupRecord record) implements Update {}
 
     /**
      * The application has deleted its new log before that showed which group it belongs to. The record counts again as
      * it was, and the server forgets the log, whose members may be those of another group.
      */
-    record UndoArrival() implements Step {}
+    record UndoArrival() implements Update {}
 
     /** Opens the parts, or closes them and opens them again. */
-    record Open() implements Step {}
+    record Open() implements Update {}
 
     /** Moves the log and the storage root of an earlier group out of the way. */
-    record Retire() implements Step {}
+    record Retire() implements Update {}
 
     /**
      * Adds the file group to the server.
@@ -86,7 +89,7 @@ public sealed interface Step {
     record Start(List<RaftPeer> members, boolean isEstablished) implements Step {}
 
     /** Stops serving the files, and deletes nothing. */
-    record Release() implements Step {}
+    record Release() implements Update {}
 
     record Delete() implements Step {}
 

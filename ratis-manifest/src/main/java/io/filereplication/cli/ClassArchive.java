@@ -27,9 +27,9 @@ import java.util.List;
  * The training run for class data sharing (CDS): loads the classes that most commands need. {@code bin/fr} runs it once
  * for each JDK, and later commands start faster from the archive.
  *
- * <p>The build cannot make the archive, which fits only one build of Java. {@code -XX:+AutoCreateSharedArchive} 
- * may show another process a half-written archive. The archive lies in the installation,
- * because services often have no home directory.
+ * <p>The build cannot make the archive, which fits only one build of Java. {@code -XX:+AutoCreateSharedArchive} may
+ * show another process a half-written archive. The archive lies in the installation, because services often have no
+ * home directory.
  */
 final class ClassArchive {
     private ClassArchive() {}

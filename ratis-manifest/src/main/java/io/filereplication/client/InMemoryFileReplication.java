@@ -505,9 +505,10 @@ public class InMemoryFileReplication implements FileReplication {
         var _ = Timeouts.failAfter(timeout, arrival.copy()).whenComplete((entry, failure) -> {
             if (!arrival.isDone()) {
                 Exception late = LocalFileReplication.notLocal(path, timeout, "no such file is registered");
-                Thread thread = new Thread(() -> arrival.completeExceptionally(late), SELF + "-continuations");
-                thread.setDaemon(true);
-                thread.start();
+                Thread.ofPlatform()
+                        .daemon()
+                        .name(SELF + "-continuations")
+                        .start(() -> arrival.completeExceptionally(late));
             }
         });
         return arrival;

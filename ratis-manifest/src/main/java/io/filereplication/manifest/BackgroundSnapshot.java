@@ -74,12 +74,13 @@ final class BackgroundSnapshot implements AutoCloseable {
         this.log = log;
         this.files = new SnapshotFiles(this::later, log, disk);
         this.written = written;
-        this.writer =
-                new ThreadPoolExecutor(0, 1, IDLE_SECONDS, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), task -> {
-                    Thread thread = new Thread(task, name);
-                    thread.setDaemon(true);
-                    return thread;
-                });
+        this.writer = new ThreadPoolExecutor(
+                0,
+                1,
+                IDLE_SECONDS,
+                TimeUnit.SECONDS,
+                new LinkedBlockingQueue<>(),
+                Thread.ofPlatform().daemon().name(name).factory());
     }
 
     /** The snapshot files. Old ones are also deleted on the writer's thread. */

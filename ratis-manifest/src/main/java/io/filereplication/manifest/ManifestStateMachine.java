@@ -372,16 +372,18 @@ public final class ManifestStateMachine extends BaseStateMachine {
             isForeign = true;
             manifest.stopBefore(new StoppedBefore(entry.getIndex(), LogEntries.FORMAT + 1, "the entry" + FOREIGN));
         }
-        ApplyOutcome outcome = manifest.apply(entry.getIndex(), bytes);
-        if (outcome instanceof ApplyOutcome.Applied applied) {
-            applied(entry.getTerm(), entry.getIndex(), bytes.size());
-            return CompletableFuture.completedFuture(Message.valueOf(applied.reply()));
-        }
-        StoppedBefore reason = ((ApplyOutcome.Stopped) outcome).reason();
-        if (!wasStopped) {
-            tell(o -> o.stopped(reason));
-        }
-        return CompletableFuture.failedFuture(stoppedException(reason));
+        return switch (manifest.apply(entry.getIndex(), bytes)) {
+            case ApplyOutcome.Applied applied -> {
+                applied(entry.getTerm(), entry.getIndex(), bytes.size());
+                yield CompletableFuture.completedFuture(Message.valueOf(applied.reply()));
+            }
+            case ApplyOutcome.Stopped(StoppedBefore reason) -> {
+                if (!wasStopped) {
+                    tell(o -> o.stopped(reason));
+                }
+                yield CompletableFuture.failedFuture(stoppedException(reason));
+            }
+        };
     }
 
     private ManifestStoppedException stoppedException(StoppedBefore reason) {

@@ -91,10 +91,11 @@ public final class VoterReports {
             Map<NodeId, MemberAnswer<NodeStatus>> replies, Function<NodeStatus, Optional<String>> check) {
         Map<NodeId, String> objections = new TreeMap<>();
         replies.forEach((member, reply) -> {
-            if (reply instanceof MemberAnswer.Silent<NodeStatus> silent) {
-                objections.put(member, "it does not answer (" + silent.reason() + ")");
-            } else if (reply instanceof MemberAnswer.Answered<NodeStatus> answered) {
-                check.apply(answered.said()).ifPresent(reason -> objections.put(member, reason));
+            switch (reply) {
+                case MemberAnswer.Silent(String reason) ->
+                    objections.put(member, "it does not answer (" + reason + ")");
+                case MemberAnswer.Answered(NodeStatus status) ->
+                    check.apply(status).ifPresent(reason -> objections.put(member, reason));
             }
         });
         return objections;

@@ -22,10 +22,11 @@ record Sample(
         Map<String, Map<List<String>, Number>> numbers = new HashMap<>();
         Map<String, DurationCounts> durations = new HashMap<>();
         for (Metric metric : Catalogue.all()) {
-            if (metric instanceof Metric.Numbers each) {
-                numbers.put(metric.name(), each.values().apply(seen));
-            } else if (metric instanceof Metric.Durations each) {
-                durations.put(metric.name(), each.counts().apply(seen.now()));
+            switch (metric) {
+                case Metric.Numbers each ->
+                    numbers.put(metric.name(), each.values().apply(seen));
+                case Metric.Durations each ->
+                    durations.put(metric.name(), each.counts().apply(seen.now()));
             }
         }
         return new Sample(group.member(), numbers, durations);

@@ -559,9 +559,7 @@ final class GroupTable implements Referrals.Receiver {
             closing.put(id, done);
         }
         group.lifecycle.stopServing();
-        Thread closer = new Thread(() -> close(id, group, done), shared.self + "-" + id + "-close");
-        closer.setDaemon(true);
-        closer.start();
+        Thread.ofPlatform().daemon().name(shared.self + "-" + id + "-close").start(() -> close(id, group, done));
         return done;
     }
 

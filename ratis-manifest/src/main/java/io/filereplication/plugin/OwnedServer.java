@@ -336,9 +336,7 @@ final class OwnedServer {
                         .flatMap(id -> Stream.ofNullable(LocalServer.division(server, id)))
                         .toList();
         // On the caller's thread, an interrupt would make Ratis skip its waits.
-        Thread closer = new Thread(this::closeServer, name + "-close");
-        closer.setDaemon(true);
-        closer.start();
+        Thread.ofPlatform().daemon().name(name + "-close").start(this::closeServer);
         return awaited;
     }
 

@@ -117,8 +117,10 @@ final class ServerInspection {
         }
         // The server has the group only after the registry has returned.
         Executor ownThread = check -> {
-            Thread checker = new Thread(check, server.getId() + "-" + group + "-check");
-            checker.setDaemon(true);
+            Thread checker = Thread.ofPlatform()
+                    .daemon()
+                    .name(server.getId() + "-" + group + "-check")
+                    .unstarted(check);
             Timeouts.after(Duration.ofSeconds(1)).execute(checker::start);
         };
         ownThread.execute(() -> {

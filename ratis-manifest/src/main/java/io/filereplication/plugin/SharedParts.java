@@ -41,7 +41,6 @@ import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftPeer;
@@ -169,12 +168,7 @@ final class SharedParts implements AutoCloseable {
 
     /** Creates one thread for each permit of {@link ServeCapacity}. */
     private static ThreadPoolExecutor newResponders(String name, int threads) {
-        AtomicInteger created = new AtomicInteger();
-        ThreadFactory daemons = task -> {
-            Thread thread = new Thread(task, name + created.incrementAndGet());
-            thread.setDaemon(true);
-            return thread;
-        };
+        ThreadFactory daemons = Thread.ofPlatform().daemon().name(name, 1).factory();
         return new ThreadPoolExecutor(
                 0, threads, 30, TimeUnit.SECONDS, new SynchronousQueue<>(), daemons, SharedParts::awaitResponder);
     }

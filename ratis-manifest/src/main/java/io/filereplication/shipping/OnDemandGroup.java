@@ -408,9 +408,10 @@ public final class OnDemandGroup {
                 LOG.debug("Group {} was just removed", group, e);
             }
         };
-        Thread closer = new Thread(close, server.getId() + "-" + group + "-stop");
-        closer.setDaemon(true);
-        closer.start();
+        Thread.ofPlatform()
+                .daemon()
+                .name(server.getId() + "-" + group + "-stop")
+                .start(close);
     }
 
     /** Begins again as after a restart. The store keeps the files, and the gate lets the leader wait meanwhile. */

@@ -30,10 +30,9 @@ public final class GroupOverview {
             Map<NodeId, MemberAnswer<NodeStatus>> replies, Set<NodeId> strangers, Set<NodeId> slow, long due) {
         this.slow = Set.copyOf(slow);
         replies.forEach((id, reply) -> {
-            if (reply instanceof MemberAnswer.Answered<NodeStatus> answered) {
-                nodes.put(id, answered.said());
-            } else {
-                silent.put(id, reply instanceof MemberAnswer.Silent<?> none ? none.reason() : "no answer");
+            switch (reply) {
+                case MemberAnswer.Answered(NodeStatus status) -> nodes.put(id, status);
+                case MemberAnswer.Silent(String reason) -> silent.put(id, reason);
             }
         });
         this.strangers = Set.copyOf(strangers);

@@ -98,12 +98,13 @@ final class DataStreamConnection {
         this.properties = properties;
         this.parameters = parameters;
         this.names = names;
-        this.connector =
-                new ThreadPoolExecutor(1, 1, 10, TimeUnit.SECONDS, new LinkedBlockingQueue<>(MAX_WAITING), task -> {
-                    Thread thread = new Thread(task, name + "-connector");
-                    thread.setDaemon(true);
-                    return thread;
-                });
+        this.connector = new ThreadPoolExecutor(
+                1,
+                1,
+                10,
+                TimeUnit.SECONDS,
+                new LinkedBlockingQueue<>(MAX_WAITING),
+                Thread.ofPlatform().daemon().name(name + "-connector").factory());
         this.connector.allowCoreThreadTimeOut(true);
     }
 

@@ -57,10 +57,10 @@ public final class LeftOverGroup {
                         group,
                         advice,
                         storage.getStorageDir().getRoot());
-                Thread remover =
-                        new Thread(() -> remove(server, group, afterRemoval), server.getId() + "-" + group + "-remove");
-                remover.setDaemon(true);
-                remover.start();
+                Thread.ofPlatform()
+                        .daemon()
+                        .name(server.getId() + "-" + group + "-remove")
+                        .start(() -> remove(server, group, afterRemoval));
             }
         };
     }

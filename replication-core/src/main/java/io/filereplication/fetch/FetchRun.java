@@ -226,27 +226,33 @@ final class FetchRun {
     }
 
     private void handle(Request head, ResponseMessage message) throws FetchException, InterruptedException {
-        if (message instanceof ResponseMessage.Acknowledged acknowledged) {
-            FileReception file = head.step.files().get(acknowledged.item());
-            if (stripes == null) {
-                file.acknowledged(acknowledged.prefix());
+        switch (message) {
+            case ResponseMessage.Acknowledged acknowledged -> {
+                FileReception file = head.step.files().get(acknowledged.item());
+                if (stripes == null) {
+                    file.acknowledged(acknowledged.prefix());
+                    requestAheadIfDue(head);
+                } else if (!file.continues(acknowledged.prefix())) {
+                    // Either this peer or an earlier one has wrong bytes. The file's digest in the manifest decides at
+                    // the
+                    // end.
+                    leaveOut(stripes, head.peer);
+                }
+            }
+            case ResponseMessage.Rejected rejected ->
+                head.step.files().get(rejected.item()).failed(failure(head, rejected));
+            case ResponseMessage.Frame frame -> {
+                FileReception file = head.step.files().get(frame.item());
+                if (stripes != null) {
+                    stripes.sends(head.peer);
+                }
+                file.pollCancelled();
+                file.frame(head.peer, frame);
                 requestAheadIfDue(head);
-            } else if (!file.continues(acknowledged.prefix())) {
-                // Either this peer or an earlier one has wrong bytes. The file's digest in the manifest decides at the
-                // end.
-                leaveOut(stripes, head.peer);
+                waiting.forBandwidth(incoming, head.peer, frame.length());
             }
-        } else if (message instanceof ResponseMessage.Rejected rejected) {
-            head.step.files().get(rejected.item()).failed(failure(head, rejected));
-        } else if (message instanceof ResponseMessage.Frame frame) {
-            FileReception file = head.step.files().get(frame.item());
-            if (stripes != null) {
-                stripes.sends(head.peer);
-            }
-            file.pollCancelled();
-            file.frame(head.peer, frame);
-            requestAheadIfDue(head);
-            waiting.forBandwidth(incoming, head.peer, frame.length());
+            case ResponseMessage.AllRejected _, ResponseMessage.Wait _ -> {} // handled on arrival
+            case ResponseMessage.Held _, ResponseMessage.Offered _, ResponseMessage.Trailer _ -> {} // about no file
         }
     }
 

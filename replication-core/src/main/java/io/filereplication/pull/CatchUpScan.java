@@ -129,23 +129,24 @@ final class CatchUpScan {
 
     private void onFound(ScanPass.Found found, long tookNanos) {
         spentNanos += tookNanos;
-        if (found instanceof ScanPass.StoreOpened) {
-            pulls.onStoreOpened();
-        } else if (found instanceof ScanPass.MidChange) {
-            pause();
-        } else if (found instanceof ScanPass.Compared compared) {
-            onCompared(compared.difference());
-        } else if (found instanceof ScanPass.Superfluous superfluous) {
-            superfluous.paths().forEach(removals::add);
-        } else if (found instanceof ScanPass.Entries entries) {
-            scanned += entries.scanned();
-            entries.here().forEach(pulls::onFoundHere);
-            for (FileEntry entry : entries.missing()) {
-                enqueued += pulls.offer(entry, Occasion.SCAN) ? 1 : 0;
-            }
-            if (entries.isLast()) {
-                finish();
-            }
+        switch (found) {
+            case ScanPass.Nothing _ -> {}
+            case ScanPass.StoreOpened _ -> pulls.onStoreOpened();
+            case ScanPass.MidChange _ -> pause();
+            case ScanPass.Compared compared -> onCompared(compared.difference());
+            case ScanPass.Superfluous superfluous -> superfluous.paths().forEach(removals::add);
+            case ScanPass.Entries entries -> onEntries(entries);
+        }
+    }
+
+    private void onEntries(ScanPass.Entries entries) {
+        scanned += entries.scanned();
+        entries.here().forEach(pulls::onFoundHere);
+        for (FileEntry entry : entries.missing()) {
+            enqueued += pulls.offer(entry, Occasion.SCAN) ? 1 : 0;
+        }
+        if (entries.isLast()) {
+            finish();
         }
     }
 

@@ -26,9 +26,10 @@ final class Acceptor {
         Selector used = selector;
         if (used == null) {
             Selector opened = Selector.open();
-            Thread thread = new Thread(() -> run(opened), "file-replication-control-acceptor");
-            thread.setDaemon(true);
-            thread.start();
+            Thread.ofPlatform()
+                    .daemon()
+                    .name("file-replication-control-acceptor")
+                    .start(() -> run(opened));
             selector = opened;
             used = opened;
         }

@@ -186,10 +186,10 @@ record RequestDispatcher(ReplicatedGroup group, String groupName, Path storageRo
 
     private <T> void reply(NodeId member, MemberAnswer<T> result, Function<T, ByteString> encode) throws IOException {
         MemberProto.Builder reply = MemberProto.newBuilder().setId(member.value());
-        if (result instanceof MemberAnswer.Answered<T> answered) {
-            reply.setStatus(encode.apply(answered.said()));
-        } else if (result instanceof MemberAnswer.Silent<T> silent) {
-            reply.setReason(silent.reason()).setSlow(group.members().slow().contains(member));
+        switch (result) {
+            case MemberAnswer.Answered(T said) -> reply.setStatus(encode.apply(said));
+            case MemberAnswer.Silent(String reason) ->
+                reply.setReason(reason).setSlow(group.members().slow().contains(member));
         }
         conversation.reply(ReplyProto.newBuilder().setMember(reply).build());
     }
