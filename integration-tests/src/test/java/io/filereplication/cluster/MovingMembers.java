@@ -134,6 +134,7 @@ final class MovingMembers {
     }
 
     /** The names follow late, so n3 first connects to the wrong servers. */
+    @SuppressWarnings("ReferenceEquality") // Checks that the object stays or is replaced.
     private void twoMembersSwapTheirAddresses() throws Exception {
         lead(3);
         stop(2);
@@ -160,6 +161,7 @@ final class MovingMembers {
         }
     }
 
+    @SuppressWarnings("ReferenceEquality") // Checks that the object stays or is replaced.
     private void aConnectionThatWorksStaysWhateverItsNameDoes() throws Exception {
         lead(1);
         put(1, 1);

@@ -82,22 +82,20 @@ class GroupCampaignIT {
 
     private static void take(GroupStep step, Program program, GroupChecks rules) {
         try {
-            if (step instanceof GroupStep.Check) {
-                rules.check();
-            } else if (step instanceof GroupStep.CheckFiles files) {
-                rules.checkFiles(program.groups.get(files.group()));
-            } else if (step instanceof GroupStep.DeleteFiles delete) {
-                Program.Group group = program.groups.get(delete.group());
-                MultiGroupServer former = program.servers.get(delete.server());
-                if (delete.isAlone()) {
-                    rules.awaitProof(group, former);
+            switch (step) {
+                case GroupStep.Check _ -> rules.check();
+                case GroupStep.CheckFiles files -> rules.checkFiles(program.groups.get(files.group()));
+                case GroupStep.DeleteFiles delete -> {
+                    Program.Group group = program.groups.get(delete.group());
+                    MultiGroupServer former = program.servers.get(delete.server());
+                    if (delete.isAlone()) {
+                        rules.awaitProof(group, former);
+                    }
+                    program.take(step);
+                    rules.checkDeletion(group, former);
                 }
-                program.take(step);
-                rules.checkDeletion(group, former);
-            } else if (step instanceof GroupStep.Kill kill) {
-                new Killer(program, kill).run();
-            } else {
-                program.take(step);
+                case GroupStep.Kill kill -> new Killer(program, kill).run();
+                default -> program.take(step);
             }
             rules.watchMemory();
         } catch (Exception | AssertionError e) {

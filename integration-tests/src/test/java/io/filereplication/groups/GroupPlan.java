@@ -166,7 +166,7 @@ final class GroupPlan {
         List<Integer> voters = new ArrayList<>(runningServers());
         int size = random.nextBoolean() ? 1 : 3;
         while (voters.size() > size) {
-            voters.remove(random.nextInt(voters.size()));
+            voters.remove(/* index */ random.nextInt(voters.size()));
         }
         return voters;
     }

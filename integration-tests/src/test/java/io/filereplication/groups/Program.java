@@ -82,29 +82,24 @@ final class Program {
     }
 
     void take(GroupStep step) throws IOException, InterruptedException {
-        if (step instanceof GroupStep.Create create) {
-            groups.add(new Group(RaftGroupId.randomId(), create.voters()));
-            addToMembers(groups.get(create.group()));
-        } else if (step instanceof GroupStep.Join join) {
-            join(groups.get(join.group()), join.server(), join.asListener());
-        } else if (step instanceof GroupStep.Leave leave) {
-            leave(groups.get(leave.group()), leave.server(), leave.keepsDirectory());
-        } else if (step instanceof GroupStep.Delete delete) {
-            delete(groups.get(delete.group()), delete.keepsDirectory());
-        } else if (step instanceof GroupStep.AddAgain again) {
-            addToMembers(groups.get(again.group()));
-        } else if (step instanceof GroupStep.Reuse reuse) {
-            reuse(reuse.group(), reuse.voters());
-        } else if (step instanceof GroupStep.DeleteFiles delete && delete.isAlone()) {
-            deleteFilesAlone(groups.get(delete.group()), delete.server());
-        } else if (step instanceof GroupStep.DeleteFiles delete) {
-            deleteFiles(groups.get(delete.group()), servers.get(delete.server()));
-        } else if (step instanceof GroupStep.Put put) {
-            awaitPut(groups.get(put.group()));
-        } else if (step instanceof GroupStep.Stop stop) {
-            servers.get(stop.server()).stop();
-        } else {
-            restart(((GroupStep.Start) step).server());
+        switch (step) {
+            case GroupStep.Create create -> {
+                groups.add(new Group(RaftGroupId.randomId(), create.voters()));
+                addToMembers(groups.get(create.group()));
+            }
+            case GroupStep.Join join -> join(groups.get(join.group()), join.server(), join.asListener());
+            case GroupStep.Leave leave -> leave(groups.get(leave.group()), leave.server(), leave.keepsDirectory());
+            case GroupStep.Delete delete -> delete(groups.get(delete.group()), delete.keepsDirectory());
+            case GroupStep.AddAgain again -> addToMembers(groups.get(again.group()));
+            case GroupStep.Reuse reuse -> reuse(reuse.group(), reuse.voters());
+            case GroupStep.DeleteFiles delete
+            when delete.isAlone() -> deleteFilesAlone(groups.get(delete.group()), delete.server());
+            case GroupStep.DeleteFiles delete -> deleteFiles(groups.get(delete.group()), servers.get(delete.server()));
+            case GroupStep.Put put -> awaitPut(groups.get(put.group()));
+            case GroupStep.Stop stop -> servers.get(stop.server()).stop();
+            case GroupStep.Start start -> restart(start.server());
+            case GroupStep.Kill _, GroupStep.Check _, GroupStep.CheckFiles _ ->
+                throw new IllegalArgumentException(step + " is no step of the program");
         }
     }
 

@@ -23,7 +23,7 @@ public final class ExtendedGrpc implements RpcType {
             @Override
             public LogAppender newLogAppender(RaftServer.Division division, LeaderState leader, FollowerInfo follower) {
                 return new GrpcLogAppender(division, leader, follower) {
-                    /** Believes a follower that has lost its log, so that an idle group repairs it too (RATIS-2523). */
+                    // Believes a follower that has lost its log, so that an idle group repairs it too (RATIS-2523).
                     @Override
                     protected long getNextIndexForInconsistency(long firstSent, long wanted) {
                         boolean isHeartbeat = firstSent < 0;

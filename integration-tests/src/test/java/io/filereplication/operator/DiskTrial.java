@@ -250,7 +250,7 @@ final class DiskTrial {
     private List<DiskMember> chooseDisks(DiskMember first) {
         DiskMember leader = leader();
         return members().stream()
-                .sorted(Comparator.comparing(member -> member.equals(first) ? 0 : member.equals(leader) ? 1 : 2))
+                .sorted(Comparator.comparingInt(member -> member.equals(first) ? 0 : member.equals(leader) ? 1 : 2))
                 .limit(
                         switch (wanted.disks()) {
                             case ONE -> 1;

@@ -11,6 +11,7 @@ import java.util.List;
  * Controls {@code faults.c}, which the campaign's profile or {@link FullDisksIT} has preloaded into this JVM. Closing
  * an instance repairs its disks.
  */
+@SuppressWarnings("restricted") // The test loads its own library.
 final class FaultLibrary implements AutoCloseable {
     private final List<Path> markers = new ArrayList<>();
 

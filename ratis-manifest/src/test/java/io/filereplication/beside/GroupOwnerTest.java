@@ -36,6 +36,7 @@ class GroupOwnerTest {
     }
 
     /** A group with a log, of which one method blocks until the owner is closed. */
+    @SuppressWarnings("ReferenceEquality") // Implements equals for the proxy.
     private LocalGroup group(RaftGroupId id, String blockingMethod) {
         GroupRecord record = RecordFormat.ofEarlierRelease(List.of(OTHER), true, new UUID(1, 1));
         GroupMembers members = new GroupMembers(List.of(SELF, OTHER), List.of());

@@ -62,6 +62,7 @@ final class Scenarios {
     }
 
     /** Takes the preloaded library and the directory for the results. */
+    @SuppressWarnings("restricted") // The test loads its own library.
     public static void main(String[] arguments) throws IOException, IllegalAccessException {
         Path results = Path.of(arguments[1]).toRealPath();
         Path traced = Files.createDirectory(results.resolve("traced"));

@@ -48,7 +48,7 @@ class OpenSnapshotsTest {
     @TempDir
     Path directory;
 
-    private static class WithoutPause extends BaseStateMachine {
+    static class WithoutPause extends BaseStateMachine {
         @Override
         public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
             throw new AssertionError("There is no leader");

@@ -282,19 +282,14 @@ class ReplicationSettingsTest {
     static List<Arguments> keys() throws ReflectiveOperationException {
         List<Arguments> keys = new ArrayList<>();
         for (FileReplicationConfigKeysTest.Setting setting : FileReplicationConfigKeysTest.settings()) {
-            Object preset = setting.value("_DEFAULT");
-            String other;
-            if (preset instanceof Boolean yes) {
-                other = Boolean.toString(!yes);
-            } else if (preset instanceof Integer number) {
-                other = Integer.toString(number - 1);
-            } else if (preset instanceof Double share) {
-                other = Double.toString(share / 2);
-            } else if (preset instanceof TimeDuration time) {
-                other = time.add(time.isNonPositive() ? 1 : -1, time.getUnit()).toString();
-            } else {
-                other = "77MB";
-            }
+            String other = switch (setting.value("_DEFAULT")) {
+                case Boolean yes -> Boolean.toString(!yes);
+                case Integer number -> Integer.toString(number - 1);
+                case Double share -> Double.toString(share / 2);
+                case TimeDuration time ->
+                    time.add(time.isNonPositive() ? 1 : -1, time.getUnit()).toString();
+                case null, default -> "77MB";
+            };
             keys.add(Arguments.of(setting.value("_KEY"), other));
         }
         return keys;

@@ -37,6 +37,7 @@ final class Book {
     private final Set<String> formerNames = new HashSet<>();
 
     /** The digests of large arrays that were compared before. Neither the disks nor the checkers change an array. */
+    @SuppressWarnings("UndefinedEquals") // Identity is meant.
     private final Map<byte[], Sha256> largeArrays = new WeakHashMap<>();
 
     private int made;

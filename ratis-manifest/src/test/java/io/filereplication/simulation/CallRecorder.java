@@ -20,6 +20,7 @@ record CallRecorder(Object target, Set<Method> returned) implements InvocationHa
     }
 
     @Override
+    @SuppressWarnings("ReferenceEquality") // A builder returns itself.
     public Object invoke(Object proxy, Method method, Object @Nullable [] arguments) throws Throwable {
         if (arguments != null && arguments[0] instanceof FileChange change) {
             // commitIf has another path for a change of a foreign class.

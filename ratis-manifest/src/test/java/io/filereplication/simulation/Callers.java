@@ -261,6 +261,7 @@ final class Callers {
     }
 
     /** Damages an earlier version, or the bytes of a failed put. A later put of that content must not count on them. */
+    @SuppressWarnings("ReferenceEquality") // The book has one array for each content.
     private void rotUnpublished(SimulatedNode node) {
         FileEntry current = world.log().head().entries().get(hotPath);
         byte[] content = contents.get(hotContent);

@@ -32,7 +32,7 @@ final class CheckersBiteTest {
      * @param complaint what the checkers say about it, a regular expression
      * @param seed the first seed to try: the one that found it last time. Any other will do, and takes longer
      */
-    private record Bug(String description, Supplier<Variant> variant, String complaint, long seed) {
+    record Bug(String description, Supplier<Variant> variant, String complaint, long seed) {
         Bug(String description, Supplier<Variant> variant, String complaint) {
             this(description, variant, complaint, 1);
         }

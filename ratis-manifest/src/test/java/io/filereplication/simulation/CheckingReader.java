@@ -62,6 +62,7 @@ final class CheckingReader {
         }
     }
 
+    @SuppressWarnings("ReferenceEquality") // The book has one array for each content.
     private void remember(SimulatedNode node, Reader reader) {
         Life life = node.life();
         if (life != null && life.knowsPublishedFiles()) {
@@ -86,6 +87,7 @@ final class CheckingReader {
      * True if the node still shows all files of before. If it shows new ones, the others must be right, too: the log
      * may have given a path again what it had before, and may have gone on since the switch.
      */
+    @SuppressWarnings("ReferenceEquality") // The book has one array for each content.
     private boolean isBefore(SimulatedNode node, Reader reader, long applied) {
         List<FilePath> old = new ArrayList<>();
         List<FilePath> changed = new ArrayList<>();
@@ -197,6 +199,7 @@ final class CheckingReader {
     }
 
     /** The first position, not before {@code least}, after which the manifest had what the path shows. */
+    @SuppressWarnings("ReferenceEquality") // The book has one array for each content.
     private long forward(SimulatedNode node, FilePath path, long least, long applied) {
         byte @Nullable [] bytes = world.checks().shown(node, path);
         for (long at = least; at <= applied; at++) {

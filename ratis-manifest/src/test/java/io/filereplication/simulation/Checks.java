@@ -500,6 +500,7 @@ final class Checks {
         }
     }
 
+    @SuppressWarnings("ReferenceEquality") // The book has one array for each content.
     private boolean isPublished(SimulatedNode node, String name, Sha256 digest) {
         byte[] bytes = world.book().contentOf(digest);
         return seen(node).names.entrySet().stream()

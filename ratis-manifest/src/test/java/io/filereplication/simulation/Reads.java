@@ -236,6 +236,7 @@ final class Reads {
     }
 
     /** The files were registered once, are sorted, and have each content of a path once. */
+    @SuppressWarnings("ReferenceEquality") // The book has one array for each content.
     private void requireListing(String call, List<DeletedFile> listing, String prefix) {
         List<DeletedFile> sorted = new ArrayList<>(listing);
         sorted.sort(
@@ -263,6 +264,7 @@ final class Reads {
         }
     }
 
+    @SuppressWarnings("ReferenceEquality") // The book has one array for each content.
     private void open(FilePath path) throws IOException, StorageException {
         try {
             OpenFile file = files.open(path);

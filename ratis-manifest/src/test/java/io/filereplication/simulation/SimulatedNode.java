@@ -775,6 +775,7 @@ final class SimulatedNode {
     /**
      * This node's manifest has {@code entries}. An overwritten file is damage until its registration is applied here.
      */
+    @SuppressWarnings("ReferenceEquality") // The book has one array for each content.
     void applied(Map<FilePath, FileEntry> entries) {
         for (FilePath path : List.copyOf(replacing)) {
             FileEntry entry = entries.get(path);

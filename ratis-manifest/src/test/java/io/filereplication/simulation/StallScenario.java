@@ -115,6 +115,7 @@ final class StallScenario {
         world.nodes().forEach(node -> write(node, WRITE_SECONDS_IN_FAULT, world.nodes()));
     }
 
+    @SuppressWarnings("ReferenceEquality") // The book has one array for each content.
     private void hotFile() {
         List<SimulatedNode> others = new ArrayList<>(world.nodes());
         SimulatedNode slow = others.remove(faults.below(others.size()));

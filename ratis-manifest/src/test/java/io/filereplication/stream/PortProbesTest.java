@@ -9,7 +9,8 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.time.Duration;
-import java.util.HashSet;
+import java.util.Collections;
+import java.util.IdentityHashMap;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.conf.RaftProperties;
@@ -98,7 +99,7 @@ class PortProbesTest {
 
     /** Each group probes once a second at a time of its own, as on a busy server that is starting. */
     private int connectionsInTwentySeconds(int groups) {
-        Set<CompletableFuture<Void>> distinct = new HashSet<>();
+        Set<CompletableFuture<Void>> distinct = Collections.newSetFromMap(new IdentityHashMap<>());
         for (int call = 0; call < 20 * groups; call++) {
             distinct.add(probes.connect(address()));
             time.advance(Duration.ofSeconds(1).dividedBy(groups));

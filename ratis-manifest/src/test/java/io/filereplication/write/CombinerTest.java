@@ -296,6 +296,10 @@ final class CombinerTest {
 
     @Test
     void aMemberThatHangsDelaysOtherChangesOnlyBriefly() {
+        assertAHangingMemberDelaysBriefly();
+    }
+
+    private void assertAHangingMemberDelaysBriefly() {
         List<Boolean> seen = new ArrayList<>();
         together(() -> {
             CompletableFuture<?> next = change("next").commitAsync();
@@ -314,7 +318,7 @@ final class CombinerTest {
             assertFails(commit(change("stuck" + i)), TooFewCopiesException.class);
         }
 
-        aMemberThatHangsDelaysOtherChangesOnlyBriefly();
+        assertAHangingMemberDelaysBriefly();
     }
 
     @Test

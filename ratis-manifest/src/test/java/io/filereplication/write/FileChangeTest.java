@@ -716,7 +716,7 @@ final class FileChangeTest {
 
     /** Another program's change of a source. */
     @FunctionalInterface
-    private interface Meddling {
+    interface Meddling {
         void meddle(Path source) throws IOException;
     }
 

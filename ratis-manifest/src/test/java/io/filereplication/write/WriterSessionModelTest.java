@@ -59,7 +59,7 @@ class WriterSessionModelTest {
     private static final GroupId GROUP = GroupId.of("02511d47-d67c-49a3-9011-abb3109a44c1");
 
     /** A rule of the protocol, and the damage that occurs without the rule. */
-    private enum Rule {
+    enum Rule {
         /** Apply refuses new content if its round is over. */
         EXPIRED("was registered, and its bytes are deleted"),
         /** An opening names the epoch that it replaces. */

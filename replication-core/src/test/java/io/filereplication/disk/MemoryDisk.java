@@ -1066,6 +1066,7 @@ public final class MemoryDisk implements Disk {
         return new Space(Math.max(0, capacityBytes - used), capacityBytes);
     }
 
+    @SuppressWarnings("ReferenceEquality") // The marker has only an identity.
     private long usedBytes() {
         long bytes = 0;
         Object count = new Object();

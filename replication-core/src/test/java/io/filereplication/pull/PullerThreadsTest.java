@@ -245,8 +245,8 @@ class PullerThreadsTest {
     }
 
     private static boolean awaitsLockOf(Thread owner, Thread worker) {
-        ThreadInfo info = ManagementFactory.getThreadMXBean().getThreadInfo(worker.getId());
-        return info != null && info.getLockOwnerId() == owner.getId();
+        ThreadInfo info = ManagementFactory.getThreadMXBean().getThreadInfo(worker.threadId());
+        return info != null && info.getLockOwnerId() == owner.threadId();
     }
 
     /**

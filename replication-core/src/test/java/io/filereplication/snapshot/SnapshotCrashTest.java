@@ -41,7 +41,7 @@ final class SnapshotCrashTest {
     private static final byte[] RECEIVED = bytes((1 << 20) + 5, 2);
     private static final byte[] SMALL = bytes(10, 3);
 
-    private enum Crash {
+    enum Crash {
         KILL,
         POWER_LOSS,
         PARTIAL_POWER_LOSS;

@@ -49,7 +49,7 @@ final class SwitchCrashTest {
      * deletes the path. Content that begins with {@code foreign} belongs to another program. Content that begins with
      * {@code put} is kept before the switch.
      */
-    private record Scenario(
+    record Scenario(
             String name, Map<String, String> old, List<Map<String, String>> switches, Consumer<MemoryDisk> diskSetup) {
         Scenario(String name, Map<String, String> old, List<Map<String, String>> switches) {
             this(name, old, switches, disk -> {});

@@ -36,7 +36,7 @@ final class SwitchObstaclesTest {
                 disk.requireChangeable(name, writable);
             }
 
-            /** Simulates a device, and a name that is not UTF-8. */
+            // Simulates a device, and a name that is not UTF-8.
             @Override
             public Seen stat(String name) throws StorageException {
                 Seen seen = name.contains("\uFFFD") ? null : super.stat(name);

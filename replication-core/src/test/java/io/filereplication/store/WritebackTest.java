@@ -68,7 +68,7 @@ final class WritebackTest {
     }
 
     /** The ways in which a write attempt ends after a disk error. */
-    private enum End {
+    enum End {
         CLOSED,
         KILLED,
         /** The writer is closed, but deleting the file fails too. */

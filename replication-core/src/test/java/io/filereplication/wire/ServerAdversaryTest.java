@@ -25,7 +25,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  */
 class ServerAdversaryTest extends ServerAdversaryFixture {
     /** Makes the attacker's message. The node has a proven session. */
-    private interface Attack {
+    interface Attack {
         byte[] message(ServerAdversaryTest at) throws Exception;
     }
 

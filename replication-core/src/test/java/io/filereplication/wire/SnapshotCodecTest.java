@@ -71,7 +71,7 @@ class SnapshotCodecTest {
         return Wired.sealer(1);
     }
 
-    private interface Edit {
+    interface Edit {
         byte[] of(byte[] message);
     }
 

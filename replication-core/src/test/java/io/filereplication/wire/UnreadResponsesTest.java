@@ -130,7 +130,7 @@ class UnreadResponsesTest extends ServerAdversaryFixture {
         assertAllIsAsIn(state);
     }
 
-    private interface Attack {
+    interface Attack {
         void sendTo(UnreadResponsesTest at, AnswerChannel unread) throws IOException;
     }
 

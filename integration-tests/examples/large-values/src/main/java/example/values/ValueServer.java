@@ -98,7 +98,7 @@ public final class ValueServer {
 
         LargeValueStore store = new LargeValueStore(server.files(GROUP), state, client);
         ValueServer member = new ValueServer(server, store, emptyDirectory(home.resolve("uploads")));
-        var unused = Executors.newSingleThreadScheduledExecutor()
+        var _ = Executors.newSingleThreadScheduledExecutor()
                 .scheduleWithFixedDelay(member::sweepIfLeader, SWEEP_SECONDS, SWEEP_SECONDS, TimeUnit.SECONDS);
         http.createContext("/", member::handle);
         http.setExecutor(Executors.newCachedThreadPool()); // so that slow clients cannot occupy all threads

@@ -48,7 +48,7 @@ public class SpoolTest {
 
     @Test
     void spilledItemsAreSortedAndEqualOnesKeepTheirOrder() throws IOException {
-        Comparator<Integer> order = Comparator.comparing(item -> item % 100);
+        Comparator<Integer> order = Comparator.comparingInt(item -> item % 100);
         try (Spool<Integer> spool = new Spool<>(CODEC, order, 1_000)) {
             for (int item : ITEMS) {
                 spool.add(item);
