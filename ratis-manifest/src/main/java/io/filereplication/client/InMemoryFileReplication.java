@@ -470,13 +470,40 @@ public class InMemoryFileReplication implements FileReplication {
 
     @Override
     public FollowedViews follow(String prefix, Path directory) throws StorageException {
-        return followers.follow(
-                prefix,
-                directory,
-                (next, shown) -> shown != null
-                                && shown.files().equals(manifest.list(prefix).entries())
-                        ? null
-                        : copy(prefix, next.directory()));
+        return followers.follow(prefix, directory, new Copies(prefix));
+    }
+
+    /** Copies all files for each view, so it needs no edits and reuses no directory. */
+    private final class Copies implements ViewFollowers.Source {
+        private final String prefix;
+
+        Copies(String prefix) {
+            this.prefix = prefix;
+        }
+
+        @Override
+        public @Nullable View make(ViewFollowers.NextView next, @Nullable View shown)
+                throws StorageException, IOException {
+            boolean isCurrent =
+                    shown != null && shown.files().equals(manifest.list(prefix).entries());
+            return isCurrent ? null : copy(prefix, next.directory());
+        }
+
+        @Override
+        public void note(ViewFollowers.@Nullable Edit edit) {}
+
+        @Override
+        public boolean isBehind() {
+            return false;
+        }
+
+        @Override
+        public Path reuse(Path unused) {
+            return unused;
+        }
+
+        @Override
+        public void close() {}
     }
 
     @Override

@@ -268,7 +268,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
             return new SnapshotLoader(files, log).loadNewestIntact(manifest, storage);
         } catch (UnsupportedSnapshotException e) {
             SingleFileSnapshotInfo newer = files.newestFirst().get(0);
-            stopBefore(new StoppedBefore(newer.getIndex(), e.neededFormat(), String.valueOf(e.getMessage())));
+            manifest.stopBefore(new StoppedBefore(newer.getIndex(), e.neededFormat(), String.valueOf(e.getMessage())));
             return newer.getTermIndex();
         }
     }
@@ -309,7 +309,6 @@ public final class ManifestStateMachine extends BaseStateMachine {
         manifest.resume();
         if (understood) {
             manifest.log().info(LOG, "the leader's snapshot at log index {} is in place", newest.getIndex());
-            tell(o -> o.snapshotInstalled(newest.getIndex()));
         }
     }
 
@@ -322,7 +321,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
             SnapshotLoader.load(manifest, snapshot);
         } catch (UnsupportedSnapshotException e) {
             startAfter(snapshot.getTermIndex());
-            stopBefore(new StoppedBefore(snapshot.getIndex(), e.neededFormat(), String.valueOf(e.getMessage())));
+            manifest.stopBefore(
+                    new StoppedBefore(snapshot.getIndex(), e.neededFormat(), String.valueOf(e.getMessage())));
             return false;
         } catch (CorruptSnapshotException e) {
             if (RaftDirectory.Beginning.of(snapshot.getFile().getPath()) == RaftDirectory.Beginning.OTHER) {
@@ -337,11 +337,6 @@ public final class ManifestStateMachine extends BaseStateMachine {
         startAfter(snapshot.getTermIndex());
         installedIndex.set(snapshot.getIndex());
         return true;
-    }
-
-    private void stopBefore(StoppedBefore reason) {
-        manifest.stopBefore(reason);
-        tell(o -> o.stopped(reason));
     }
 
     @Override
@@ -377,12 +372,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
                 applied(entry.getTerm(), entry.getIndex(), bytes.size());
                 yield CompletableFuture.completedFuture(Message.valueOf(applied.reply()));
             }
-            case ApplyOutcome.Stopped(StoppedBefore reason) -> {
-                if (!wasStopped) {
-                    tell(o -> o.stopped(reason));
-                }
-                yield CompletableFuture.failedFuture(stoppedException(reason));
-            }
+            case ApplyOutcome.Stopped(StoppedBefore reason) ->
+                CompletableFuture.failedFuture(stoppedException(reason));
         };
     }
 
@@ -430,7 +421,6 @@ public final class ManifestStateMachine extends BaseStateMachine {
         } catch (IOException e) {
             LOG.debug("Group {} was just removed", getGroupId(), e);
         }
-        tell(o -> o.snapshotWritten(index));
     }
 
     /**

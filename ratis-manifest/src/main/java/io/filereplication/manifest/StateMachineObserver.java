@@ -22,17 +22,6 @@ public interface StateMachineObserver {
     default void configurationChanged(long index, Set<NodeId> members) {}
 
     /**
-     * A snapshot from the leader is in place. {@link io.filereplication.ManifestListener#replaced} was called before.
-     */
-    default void snapshotInstalled(long index) {}
-
-    /** A snapshot of this node is durable. Called on the snapshot writer's thread. */
-    default void snapshotWritten(long index) {}
-
-    /** The manifest has stopped and applies nothing more. */
-    default void stopped(StoppedBefore reason) {}
-
-    /**
      * Ratis could not write its log, and will not try again before a restart. Called on the thread that writes the log.
      */
     default void logFailed(Throwable cause) {}

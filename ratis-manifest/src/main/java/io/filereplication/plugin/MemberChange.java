@@ -123,9 +123,7 @@ public final class MemberChange {
         GroupMembers members();
 
         /** The members of the application's group, if this group follows them and they are known. */
-        default Optional<GroupMembers> followed() throws InterruptedException {
-            return Optional.empty();
-        }
+        Optional<GroupMembers> followed() throws InterruptedException;
 
         /** The members that have this name. */
         List<RaftPeer> named(MemberName name);

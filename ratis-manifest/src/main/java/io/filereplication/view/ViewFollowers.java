@@ -110,23 +110,20 @@ public final class ViewFollowers implements ManifestListener {
          * Notes an edit with the prefix; null if any file may have changed. The apply thread calls this method, so it
          * must not block.
          */
-        default void note(@Nullable Edit edit) {}
+        void note(@Nullable Edit edit);
 
         /** Returns true if the last view lacks an edit that was noted. */
-        default boolean isBehind() {
-            return false;
-        }
+        boolean isBehind();
 
         /**
          * Offers a directory without leases for reuse. Returns the directory that the caller must delete instead, or
          * null.
          */
-        default @Nullable Path reuse(Path unused) {
-            return unused;
-        }
+        @Nullable
+        Path reuse(Path unused);
 
         /** Releases the files of an unfinished view, and reuses none of the present directories. */
-        default void close() {}
+        void close();
     }
 
     /**

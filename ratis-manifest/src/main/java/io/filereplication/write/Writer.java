@@ -133,7 +133,6 @@ public final class Writer implements AutoCloseable {
     private volatile boolean hasSuccessor;
 
     /** Appends entries to the Raft log. */
-    @FunctionalInterface
     public interface Log {
         /**
          * Sends {@code entry} to the leader, and blocks until the entry is applied there. After an exception, the entry
@@ -144,9 +143,7 @@ public final class Writer implements AutoCloseable {
         ByteString propose(ByteString entry) throws IOException;
 
         /** Returns false if no entry can be sent now. Changes then stay queued, so a timeout has a known outcome. */
-        default boolean hasLeader() {
-            return true;
-        }
+        boolean hasLeader();
     }
 
     /**

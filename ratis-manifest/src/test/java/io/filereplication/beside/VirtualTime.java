@@ -1,5 +1,6 @@
 package io.filereplication.beside;
 
+import io.filereplication.time.FakeScheduler;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.Comparator;
@@ -63,7 +64,7 @@ final class VirtualTime {
 
     /** The scheduler of one process. Most of its tasks start within milliseconds, and a few after up to a second. */
     Scheduler newScheduler() {
-        return new Scheduler() {
+        return new FakeScheduler() {
             private boolean isClosed;
 
             @Override

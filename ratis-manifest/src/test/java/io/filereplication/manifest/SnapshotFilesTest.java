@@ -67,16 +67,6 @@ class SnapshotFilesTest {
             public void initialized(long appliedIndex) {
                 told.add("initialized " + appliedIndex);
             }
-
-            @Override
-            public void snapshotInstalled(long index) {
-                told.add("installed " + index);
-            }
-
-            @Override
-            public void stopped(StoppedBefore reason) {
-                told.add("stopped before " + reason.index() + ", needs format " + reason.neededFormat());
-            }
         });
         opened.add(machine);
         machine.initialize(SERVER, RaftGroupId.valueOf(GROUP.value()), storage);
@@ -324,7 +314,6 @@ class SnapshotFilesTest {
         assertThat(machine.getLatestSnapshot().getIndex()).isEqualTo(7);
         assertThat(machine.installedSnapshotIndex()).isEqualTo(7);
         assertThat(listener.events).containsExactly("replaced");
-        assertThat(told).containsExactly("initialized -1", "installed 7");
     }
 
     /** Ratis also pauses and resumes without an install. The manifest in memory is then newer than any snapshot. */
@@ -440,7 +429,9 @@ class SnapshotFilesTest {
         long index = newer.appliedIndex();
         machine.reinitialize();
 
-        assertThat(told).containsExactly("initialized -1", "stopped before " + index + ", needs format " + next);
+        StoppedBefore reason = machine.manifest().stopped();
+        assertThat(reason.index()).isEqualTo(index);
+        assertThat(reason.neededFormat()).isEqualTo(next);
         assertThat(machine.manifest().get(FilePath.of("old"))).isNotNull();
         assertThat(machine.manifest().isSettled()).isTrue();
         assertThat(machine.getLastAppliedTermIndex()).isEqualTo(TermIndex.valueOf(2, index));
@@ -450,8 +441,8 @@ class SnapshotFilesTest {
         machine.close();
 
         told.clear();
-        assertThat(start().manifest().stopped()).isNotNull();
-        assertThat(told).containsExactly("stopped before " + index + ", needs format " + next, "initialized -1");
+        assertThat(start().manifest().stopped()).isEqualTo(reason);
+        assertThat(told).containsExactly("initialized -1");
     }
 
     @Test

@@ -67,6 +67,11 @@ public abstract class GroupOfIds implements MemberChange.Group {
     }
 
     @Override
+    public Optional<GroupMembers> followed() throws InterruptedException {
+        return Optional.empty();
+    }
+
+    @Override
     public final GroupMembers members() {
         return new GroupMembers(peers(true), peers(false));
     }

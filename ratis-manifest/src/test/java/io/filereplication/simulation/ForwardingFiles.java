@@ -52,6 +52,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public boolean mayBePublished(FileEntry entry) {
+        return files.mayBePublished(entry);
+    }
+
+    @Override
     public List<PublishedFile> page(@Nullable FilePath after, int limit) {
         return files.page(after, limit);
     }
@@ -144,6 +149,11 @@ class ForwardingFiles implements LocalFiles {
     @Override
     public boolean hasSpace(long bytes) throws StorageException {
         return files.hasSpace(bytes);
+    }
+
+    @Override
+    public boolean probeInodes(boolean hasWritten) {
+        return files.probeInodes(hasWritten);
     }
 
     @Override

@@ -49,6 +49,16 @@ class ForwardingPartial implements PartialFile {
     }
 
     @Override
+    public void bypassCache() {
+        inner.bypassCache();
+    }
+
+    @Override
+    public void useCache() {
+        inner.useCache();
+    }
+
+    @Override
     public @Nullable Arrival relay(Predicate<NodeId> isFor) {
         return inner.relay(isFor);
     }

@@ -101,6 +101,14 @@ final class Network {
         }
 
         @Override
+        public long receivingNanos() {
+            return 0;
+        }
+
+        @Override
+        public void doubtConnection() {}
+
+        @Override
         public void close() {}
 
         @Override

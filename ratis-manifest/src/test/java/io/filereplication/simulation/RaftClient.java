@@ -51,6 +51,11 @@ final class RaftClient implements Writer.Log, MemberTransport {
     }
 
     @Override
+    public boolean hasLeader() {
+        return true;
+    }
+
+    @Override
     public ByteString propose(ByteString bytes) throws IOException {
         kernel.step("propose", bytes.size());
         LogEntryProto entry = LogEntryProto.parseFrom(bytes);

@@ -4,6 +4,7 @@ import io.filereplication.FilePath;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileStamp;
+import io.filereplication.disk.InodeReserve;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.store.StoreControls;
@@ -16,6 +17,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -203,11 +205,51 @@ final class SimulatedDisk implements Disk {
     }
 
     @Override
+    public boolean isFree(String name) throws StorageException {
+        return read("stat", name, () -> disk.isFree(name));
+    }
+
+    @Override
+    public boolean mayBeFile(String name) throws StorageException {
+        return read("stat", name, () -> disk.mayBeFile(name));
+    }
+
+    @Override
     public void requireChangeable(String name, Set<String> writable) throws StorageException {
         if (node.isBlocked(FilePath.of(name))) {
             faults.felt(FaultKind.PATH_BLOCKED, node);
             throw new StorageException(StorageException.Kind.IN_THE_WAY, "Injected: a link blocks " + name);
         }
+    }
+
+    @Override
+    public void requireOwn(String name) {
+        disk.requireOwn(name);
+    }
+
+    @Override
+    public void admitReaders(String name) throws StorageException {
+        disk.admitReaders(name);
+    }
+
+    @Override
+    public @Nullable UnaryOperator<String> folding() {
+        return disk.folding();
+    }
+
+    @Override
+    public void copyRootAccess(Path directory) {
+        disk.copyRootAccess(directory);
+    }
+
+    @Override
+    public Path resolveOutside(Path target) {
+        return disk.resolveOutside(target);
+    }
+
+    @Override
+    public InodeReserve inodes() {
+        return disk.inodes();
     }
 
     @Override
@@ -394,6 +436,11 @@ final class SimulatedDisk implements Disk {
     }
 
     @Override
+    public void syncBytes(String name) throws StorageException {
+        sync(name);
+    }
+
+    @Override
     public Space space() throws StorageException {
         Space space = read("space", "", disk::space);
         if (node.isFull()) {
@@ -492,6 +539,23 @@ final class SimulatedDisk implements Disk {
                 }
                 handle.write(bytes, position);
             });
+        }
+
+        @Override
+        public void append(ByteBuffer... parts) throws StorageException {
+            for (ByteBuffer part : parts) {
+                write(part, length());
+            }
+        }
+
+        @Override
+        public void bypassCache() {
+            handle.bypassCache();
+        }
+
+        @Override
+        public void useCache() {
+            handle.useCache();
         }
 
         @Override

@@ -249,6 +249,9 @@ final class SimulatedExchange implements PeerTransport.Response {
     }
 
     @Override
+    public void doubtConnection() {}
+
+    @Override
     public long receivingNanos() {
         return wait == null ? 0 : wait.receivingNanos();
     }

@@ -1,5 +1,6 @@
 package io.filereplication.simulation;
 
+import io.filereplication.time.FakeScheduler;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -14,7 +15,7 @@ import java.util.concurrent.TimeoutException;
  * The {@link Scheduler} of one process in the simulation: a timer that runs one thing after another, and so many
  * workers.
  */
-final class VirtualScheduler implements Scheduler {
+final class VirtualScheduler implements FakeScheduler {
     /**
      * A task that sleeps longer than this at a time keeps others from its worker: what is to be tried again is
      * scheduled.

@@ -82,7 +82,13 @@ class ViewFollowersTest {
     }
 
     private FollowedViews follow() throws StorageException {
-        return followers.follow("sales/", directory, (next, before) -> {
+        return followers.follow("sales/", directory, new Passes());
+    }
+
+    private final class Passes implements ViewFollowers.Source {
+        @Override
+        public @Nullable View make(ViewFollowers.NextView next, @Nullable View before)
+                throws StorageException, IOException {
             passes++;
             time.skip(passDuration);
             long shown = begun == 0 ? index : begun;
@@ -96,7 +102,23 @@ class ViewFollowersTest {
             }
             create(next.directory());
             return new View(shown, List.of(), 0);
-        });
+        }
+
+        @Override
+        public void note(ViewFollowers.@Nullable Edit edit) {}
+
+        @Override
+        public boolean isBehind() {
+            return false;
+        }
+
+        @Override
+        public Path reuse(Path unused) {
+            return unused;
+        }
+
+        @Override
+        public void close() {}
     }
 
     @BeforeEach

@@ -34,17 +34,13 @@ public interface Disk extends AutoCloseable {
      * Returns true if nothing has this name. Cheaper than {@link #stat}, but may also return true after an error, so
      * use it only where a wrong result loses nothing.
      */
-    default boolean isFree(String name) throws StorageException {
-        return stat(name) == null;
-    }
+    boolean isFree(String name) throws StorageException;
 
     /**
      * Returns false if no file has this name. Even cheaper than {@link #isFree}, and as unreliable after an error.
      * Misses a dangling symbolic link.
      */
-    default boolean mayBeFile(String name) throws StorageException {
-        return !isFree(name);
-    }
+    boolean mayBeFile(String name) throws StorageException;
 
     /**
      * Checks that files can be created, replaced and deleted at this name. Has no lasting effect, so that a change of
@@ -54,32 +50,31 @@ public interface Disk extends AutoCloseable {
      *     {@code name}
      * @throws StorageException with {@link StorageException.Kind#IN_THE_WAY} if only an operator can make this possible
      */
-    default void requireChangeable(String name, Set<String> writable) throws StorageException {}
+    void requireChangeable(String name, Set<String> writable) throws StorageException;
 
     /**
      * Explains a failure to read or link a file that another program wrote.
      *
      * @throws StorageException with {@link StorageException.Kind#IN_THE_WAY} if the file belongs to another user
      */
-    default void requireOwn(String name) throws StorageException {}
+    void requireOwn(String name) throws StorageException;
 
     /** Lets the readers of published files read a file that another program wrote, and the directories above it. */
-    default void admitReaders(String name) throws StorageException {}
+    void admitReaders(String name) throws StorageException;
 
     /**
      * Makes a file read-only under all its names, without changing its stamp. Never fails, and is not durable. Do not
      * call this for a file in {@code partial/}, which a later attempt could then not continue.
      */
-    default void makeReadOnly(String name) {}
+    void makeReadOnly(String name);
 
     /**
      * Returns a function that gives equal results for <em>twins</em>, or null if this disk has none. Twins are names
      * that the disk takes for the same, such as {@code A} and {@code a} on a Mac. The function may miss some, because
      * each file system has its own tables.
      */
-    default @Nullable UnaryOperator<String> folding() {
-        return null;
-    }
+    @Nullable
+    UnaryOperator<String> folding();
 
     /**
      * Finds the first segment of {@code name} that exists only under another spelling, and returns the stored name:
@@ -154,15 +149,13 @@ public interface Disk extends AutoCloseable {
      *     call creates
      * @throws StorageException if a new view exists already, or the view is on another file system
      */
-    default void show(Map<String, String> links, Path directory, Set<String> created) throws StorageException {
-        throw new StorageException(StorageException.Kind.NO_LINKS, this + " cannot create a view in " + directory);
-    }
+    void show(Map<String, String> links, Path directory, Set<String> created) throws StorageException;
 
     /**
      * Gives a directory of views the group and the access bits of the root, so that it admits the same users. Does
      * nothing on a disk without permissions, and only warns if it fails.
      */
-    default void copyRootAccess(Path directory) {}
+    void copyRootAccess(Path directory);
 
     /**
      * Resolves the symbolic links above a link or a view outside the root. Hold no lock meanwhile, because the path may
@@ -170,9 +163,7 @@ public interface Disk extends AutoCloseable {
      *
      * @throws StorageException if the directory above {@code target} is missing or on another file system
      */
-    default Path resolveOutside(Path target) throws StorageException {
-        return target;
-    }
+    Path resolveOutside(Path target) throws StorageException;
 
     /** Renames a file atomically. Replaces a file that already has the new name. */
     void rename(String name, String other) throws StorageException;
@@ -204,17 +195,13 @@ public interface Disk extends AutoCloseable {
      * Like {@link #sync}, but the modification time need not become durable ({@code fdatasync}). This saves a write to
      * the file system's journal, unless the file has grown.
      */
-    default void syncBytes(String name) throws StorageException {
-        sync(name);
-    }
+    void syncBytes(String name) throws StorageException;
 
     /** Free and total space of the file system. */
     Space space() throws StorageException;
 
     /** While this reserve is released, new partial files and new directories fail for lack of space. */
-    default InodeReserve inodes() {
-        return new InodeReserve();
-    }
+    InodeReserve inodes();
 
     /** Closes the root. Afterwards, each call that would change the disk fails, also that of a writer. Idempotent. */
     @Override
@@ -252,9 +239,7 @@ public interface Disk extends AutoCloseable {
          * @return false if the file was renamed, replaced or changed since it was opened. There is no link then
          * @throws StorageException if {@code target} exists, is below the root, or is on another file system
          */
-        default boolean link(Path target) throws StorageException {
-            throw new StorageException(StorageException.Kind.NO_LINKS, "This disk cannot create the link " + target);
-        }
+        boolean link(Path target) throws StorageException;
 
         @Override
         void close();
@@ -281,20 +266,16 @@ public interface Disk extends AutoCloseable {
          * <p>The write may still be in flight on return. If it then fails, a later call throws, and {@link #length()}
          * decreases.
          */
-        default void append(ByteBuffer... parts) throws StorageException {
-            for (ByteBuffer part : parts) {
-                write(part, length());
-            }
-        }
+        void append(ByteBuffer... parts) throws StorageException;
 
         /**
          * A hint that nobody will read the file soon, so {@link #append} need not leave its first chunks in the page
          * cache.
          */
-        default void bypassCache() {}
+        void bypassCache();
 
         /** A hint that another member reads the next bytes at once, so they should stay in the page cache. */
-        default void useCache() {}
+        void useCache();
 
         /** Truncates the file to {@code length} bytes. */
         void truncate(long length) throws StorageException;

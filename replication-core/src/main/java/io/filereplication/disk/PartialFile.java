@@ -36,10 +36,10 @@ public interface PartialFile extends AutoCloseable {
     void append(ByteBuffer... parts) throws StorageException;
 
     /** See {@link Disk.Writer#bypassCache}. */
-    default void bypassCache() {}
+    void bypassCache();
 
     /** See {@link Disk.Writer#useCache}. */
-    default void useCache() {}
+    void useCache();
 
     /** The number of remaining bytes in {@code parts}. */
     static long remaining(ByteBuffer... parts) {
@@ -55,9 +55,8 @@ public interface PartialFile extends AutoCloseable {
      *
      * @return gets the progress of the verification; null if this file cannot be relayed
      */
-    default @Nullable Arrival relay(Predicate<NodeId> isFor) {
-        return null;
-    }
+    @Nullable
+    Arrival relay(Predicate<NodeId> isFor);
 
     /** Shortens the file to {@code length} bytes, at most {@link #length()}. */
     void truncate(long length) throws StorageException;

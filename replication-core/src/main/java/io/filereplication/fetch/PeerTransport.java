@@ -44,9 +44,7 @@ public interface PeerTransport extends AutoCloseable {
          * The part of the wait for the next message, or for the one just returned, in which the connection was
          * receiving bytes. No timeout counts this time; see {@link Inflow}.
          */
-        default long receivingNanos() {
-            return 0;
-        }
+        long receivingNanos();
 
         /** Releases the messages that were not read. Idempotent. */
         @Override
@@ -63,7 +61,7 @@ public interface PeerTransport extends AutoCloseable {
          * Reports that the server has rejected the session, so the connection may lead to a node other than the peer.
          * Aborts no response.
          */
-        default void doubtConnection() {}
+        void doubtConnection();
     }
 
     /** One message. Its memory is released by {@link #close()}. */

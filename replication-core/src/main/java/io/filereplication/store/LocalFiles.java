@@ -49,9 +49,7 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
      * Returns false if the disk lacks inodes for its {@link io.filereplication.disk.InodeReserve}, although the trash
      * has given way. Checks a complete reserve only if the node {@code hasWritten} since the last call.
      */
-    default boolean probeInodes(boolean hasWritten) {
-        return true;
-    }
+    boolean probeInodes(boolean hasWritten);
 
     /** A number that changes with each switch, also across restarts. From memory. */
     long lastSwitch();
@@ -75,7 +73,7 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
      * Reports where the log of an only voter ended at the start. If the journal is beyond that entry, {@link #opened}
      * distrusts the manifest, even though new entries have taken the lost indexes by then. Never blocks.
      */
-    default void logEndedAt(@Nullable UUID history, long index) {}
+    void logEndedAt(@Nullable UUID history, long index);
 
     /** The position in the Raft log that the journal has recorded last. */
     record Journaled(UUID history, long index) {}

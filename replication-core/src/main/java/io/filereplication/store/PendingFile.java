@@ -21,27 +21,25 @@ public interface PendingFile extends AutoCloseable {
      *
      * @return false after a failure
      */
-    default boolean syncBytes() {
-        return true;
-    }
+    boolean syncBytes();
 
     /**
      * Makes the file a durable, kept file. Call this before the registration. Blocks. If it fails, the bytes are
      * deleted, and the file can only be closed. Has no effect after the first success.
      */
-    default void sync() throws StorageException {}
+    void sync() throws StorageException;
 
     /**
      * Throws if another program has modified the file, which is possible if it is also linked at a published path. Call
      * this before each proposal. Stats the file only if it has another hard link.
      */
-    default void requireIntact() throws StorageException {}
+    void requireIntact() throws StorageException;
 
     /**
      * Tells the store under which entry this file was registered. The store would otherwise miss the registration if it
      * arrives in a snapshot. Call this before {@link #close}.
      */
-    default void registered(FileEntry entry) {}
+    void registered(FileEntry entry);
 
     /**
      * Releases the file. Call this when the outcome of the registration is known. The bytes are deleted if no log entry

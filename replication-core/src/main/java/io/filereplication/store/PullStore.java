@@ -107,9 +107,7 @@ public interface PullStore extends StoreQueries, FileSource {
      * Returns true if a kept file of this path and content must be hashed before any use. After {@link #receive}, that
      * means that the file cannot be read. From memory.
      */
-    default boolean hasDoubtedCopy(FilePath path, Sha256 sha256) {
-        return false;
-    }
+    boolean hasDoubtedCopy(FilePath path, Sha256 sha256);
 
     /**
      * Like {@link #receive(FileEntry)}, but the partial file begins with the bytes of {@code prefetched}, a result of
@@ -299,9 +297,7 @@ public interface PullStore extends StoreQueries, FileSource {
      * Returns up to {@value #MAX_UNDELETED} files that the log has deleted, but that could not be removed from the
      * disk, each with the reason. From memory.
      */
-    default Map<FilePath, String> undeleted() {
-        return Map.of();
-    }
+    Map<FilePath, String> undeleted();
 
     int MAX_UNDELETED = 1_000;
 

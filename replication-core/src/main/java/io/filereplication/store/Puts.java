@@ -408,6 +408,14 @@ final class Puts {
         }
 
         @Override
+        public boolean syncBytes() {
+            return true;
+        }
+
+        @Override
+        public void sync() throws StorageException {}
+
+        @Override
         public void requireIntact() throws StorageException {
             Kept current = kept.get(file.name());
             // On a disk without hard links, a switch may have renamed the kept file to its path, so check the published

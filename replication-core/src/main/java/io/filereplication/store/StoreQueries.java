@@ -23,9 +23,7 @@ public interface StoreQueries {
     /**
      * Like {@link #isPublished}, but also true for a copy that awaits its verification or cannot be read. From memory.
      */
-    default boolean mayBePublished(FileEntry entry) {
-        return isPublished(entry);
-    }
+    boolean mayBePublished(FileEntry entry);
 
     /**
      * Returns at most {@code limit} published files after the path {@code after}, in path order. Null starts at the

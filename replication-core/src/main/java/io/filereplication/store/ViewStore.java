@@ -43,10 +43,8 @@ public interface ViewStore extends StoreQueries {
     /**
      * Like {@link #link}, but may link bytes that another program has put at a path. The caller must hash each link.
      */
-    default Optional<FileEntry> linkUnchecked(List<FileEntry> files, Path directory, Set<String> created)
-            throws StorageException {
-        return link(files, directory, created);
-    }
+    Optional<FileEntry> linkUnchecked(List<FileEntry> files, Path directory, Set<String> created)
+            throws StorageException;
 
     /**
      * Returns the inode that {@link #link} would link for each file, in order; 0 if the file is not here. Waits for a

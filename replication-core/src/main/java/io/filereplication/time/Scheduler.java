@@ -65,9 +65,7 @@ public interface Scheduler extends Ticker, AutoCloseable {
      * Like {@link #executeAfter}, for the next run of a periodic check. The check may run up to half a second earlier
      * or later, together with others.
      */
-    default void executeAgain(Duration interval, Runnable check) {
-        executeAfter(interval, check);
-    }
+    void executeAgain(Duration interval, Runnable check);
 
     /** Blocks the calling worker for {@code duration}. A simulation runs other tasks in the meantime. */
     void sleep(Duration duration) throws InterruptedException;
@@ -124,17 +122,13 @@ public interface Scheduler extends Ticker, AutoCloseable {
      * <p>If a step throws, no further step begins and this method throws the exception. An interrupt does not stop the
      * loop; the thread's interrupt flag is still set on return.
      */
-    default <T> void forEach(List<T> items, int maxThreads, Consumer<T> step) {
-        items.forEach(step);
-    }
+    <T> void forEach(List<T> items, int maxThreads, Consumer<T> step);
 
     /**
      * Like {@link #forEach(List, int, Consumer)} for steps that are known to take long: other workers join before the
      * first step ends.
      */
-    default <T> void forEachLong(List<T> items, int maxThreads, Consumer<T> step) {
-        items.forEach(step);
-    }
+    <T> void forEachLong(List<T> items, int maxThreads, Consumer<T> step);
 
     /**
      * Interrupts running tasks, drops waiting ones, and waits for a limited time until all threads have ended.

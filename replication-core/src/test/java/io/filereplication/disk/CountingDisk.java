@@ -1,12 +1,15 @@
 package io.filereplication.disk;
 
 import io.filereplication.StorageException;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
-/** Counts the calls to another disk. */
+/** Counts the calls to another disk. The cheaper forms of {@link #stat} and {@link #sync} call these two methods. */
 public class CountingDisk implements Disk {
     private final Disk disk;
     private final Map<String, Integer> counts = new TreeMap<>();
@@ -38,6 +41,51 @@ public class CountingDisk implements Disk {
     public @Nullable Seen stat(String name) throws StorageException {
         counted("stat");
         return disk.stat(name);
+    }
+
+    @Override
+    public boolean isFree(String name) throws StorageException {
+        return stat(name) == null;
+    }
+
+    @Override
+    public boolean mayBeFile(String name) throws StorageException {
+        return stat(name) != null;
+    }
+
+    @Override
+    public void requireChangeable(String name, Set<String> writable) throws StorageException {
+        disk.requireChangeable(name, writable);
+    }
+
+    @Override
+    public void requireOwn(String name) throws StorageException {
+        disk.requireOwn(name);
+    }
+
+    @Override
+    public void admitReaders(String name) throws StorageException {
+        disk.admitReaders(name);
+    }
+
+    @Override
+    public @Nullable UnaryOperator<String> folding() {
+        return disk.folding();
+    }
+
+    @Override
+    public void copyRootAccess(Path directory) {
+        disk.copyRootAccess(directory);
+    }
+
+    @Override
+    public Path resolveOutside(Path target) throws StorageException {
+        return disk.resolveOutside(target);
+    }
+
+    @Override
+    public InodeReserve inodes() {
+        return disk.inodes();
     }
 
     @Override
@@ -76,6 +124,11 @@ public class CountingDisk implements Disk {
     }
 
     @Override
+    public void show(Map<String, String> links, Path directory, Set<String> created) throws StorageException {
+        disk.show(links, directory, created);
+    }
+
+    @Override
     public void rename(String name, String other) throws StorageException {
         counted("rename");
         disk.rename(name, other);
@@ -97,6 +150,11 @@ public class CountingDisk implements Disk {
     public void sync(String name) throws StorageException {
         counted("sync");
         disk.sync(name);
+    }
+
+    @Override
+    public void syncBytes(String name) throws StorageException {
+        sync(name);
     }
 
     @Override

@@ -848,6 +848,22 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
+    public boolean mayBeFile(String name) throws StorageException {
+        return !isFree(name);
+    }
+
+    @Override
+    public void requireOwn(String name) {}
+
+    @Override
+    public void copyRootAccess(Path directory) {}
+
+    @Override
+    public Path resolveOutside(Path target) {
+        return target;
+    }
+
+    @Override
     public synchronized void requireChangeable(String name, Set<String> writable) throws StorageException {
         alive();
         if (blocked.test(name)) {
@@ -1060,6 +1076,11 @@ public final class MemoryDisk implements Disk {
     }
 
     @Override
+    public void syncBytes(String name) throws StorageException {
+        sync(name);
+    }
+
+    @Override
     public synchronized Space space() throws StorageException {
         alive();
         long used = capacityBytes == UNBOUNDED ? 0 : usedBytes();
@@ -1137,6 +1158,11 @@ public final class MemoryDisk implements Disk {
         }
 
         @Override
+        public boolean link(Path target) throws StorageException {
+            throw new StorageException(StorageException.Kind.NO_LINKS, "This disk cannot create the link " + target);
+        }
+
+        @Override
         public void close() {
             synchronized (MemoryDisk.this) {
                 open.remove(this);
@@ -1204,6 +1230,16 @@ public final class MemoryDisk implements Disk {
                 changed();
             }
         }
+
+        @Override
+        public void append(ByteBuffer... parts) throws StorageException {
+            for (ByteBuffer part : parts) {
+                write(part, length());
+            }
+        }
+
+        @Override
+        public void useCache() {}
 
         @Override
         public void truncate(long length) throws StorageException {

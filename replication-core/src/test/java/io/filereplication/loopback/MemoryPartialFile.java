@@ -1,11 +1,14 @@
 package io.filereplication.loopback;
 
 import io.filereplication.FileEntry;
+import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import io.filereplication.disk.PartialFile;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /** A partial file in memory. A test can make appends fail. */
@@ -75,6 +78,14 @@ public final class MemoryPartialFile implements PartialFile {
             more.get(taken);
             bytes.writeBytes(taken);
         }
+    }
+
+    @Override
+    public void bypassCache() {}
+
+    @Override
+    public @Nullable Arrival relay(Predicate<NodeId> isFor) {
+        return null;
     }
 
     @Override

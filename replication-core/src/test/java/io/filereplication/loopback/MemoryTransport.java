@@ -168,6 +168,11 @@ public final class MemoryTransport implements PeerTransport {
         }
 
         @Override
+        public long receivingNanos() {
+            return 0;
+        }
+
+        @Override
         public void close() {
             unread.addAndGet(released ? 0 : -1);
             released = true;

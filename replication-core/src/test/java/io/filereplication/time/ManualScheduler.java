@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Other threads may submit tasks and read the clock.
  */
-public class ManualScheduler implements Scheduler {
+public class ManualScheduler implements FakeScheduler {
     private static final int ENDLESS = 1_000_000;
 
     private final List<Runnable> ready = new ArrayList<>();
