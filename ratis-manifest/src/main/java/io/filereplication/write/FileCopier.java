@@ -7,7 +7,7 @@ import io.filereplication.FilePath;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
 import io.filereplication.disk.VerifiedFile;
-import io.filereplication.store.LocalFiles.Opening;
+import io.filereplication.store.FileSource.Opening;
 import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutStore;
 import io.filereplication.time.Deadline;

@@ -11,7 +11,6 @@ import io.filereplication.disk.Arrival;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.store.FileSource;
-import io.filereplication.store.LocalFiles;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
@@ -115,7 +114,7 @@ final class FileSender {
         var whole = new WantedRange(small.path(), small.sha256(), small.sizeBytes(), 0, small.sizeBytes(), false);
         try {
             if (files.open(small.path(), small.sha256(), small.sizeBytes())
-                    instanceof LocalFiles.Opening.Opened opened) {
+                    instanceof FileSource.Opening.Opened opened) {
                 try (OpenFile file = opened.file()) {
                     ByteBuffer bytes = ByteBuffer.allocate((int) small.sizeBytes());
                     return readFully(peer, whole, file, bytes, 0) ? bytes.flip() : null;
@@ -137,10 +136,10 @@ final class FileSender {
             response.acknowledgement(item, 0, 0, Sha256.OF_EMPTY);
             return null;
         }
-        LocalFiles.Opening opening;
+        FileSource.Opening opening;
         try {
             opening = files.open(wanted.path(), wanted.sha256(), wanted.sizeBytes());
-            if (!(opening instanceof LocalFiles.Opening.Opened)) {
+            if (!(opening instanceof FileSource.Opening.Opened)) {
                 Arrival arrival = files.arrival(wanted.path(), wanted.sha256(), wanted.sizeBytes());
                 if (arrival != null && arrival.isFor(peer)) {
                     try (Arrival.Reader reader = arrival.open()) {
@@ -161,12 +160,12 @@ final class FileSender {
             }
             return RefusalCode.BUSY;
         }
-        if (opening instanceof LocalFiles.Opening.Opened opened) {
+        if (opening instanceof FileSource.Opening.Opened opened) {
             try (OpenFile file = opened.file()) {
                 return isAllowed(wanted) ? sendRange(peer, item, wanted, file, response) : RefusalCode.BAD_OFFSET;
             }
         }
-        boolean willBeHashed = opening instanceof LocalFiles.Opening.NotReady && isHashedSoon.test(wanted);
+        boolean willBeHashed = opening instanceof FileSource.Opening.NotReady && isHashedSoon.test(wanted);
         // After FILE_NOT_HERE, a peer waits for its relay to begin. After BUSY, it tries the next member at once.
         return willBeHashed || files.cannotRelay(wanted.path(), wanted.sha256())
                 ? RefusalCode.BUSY

@@ -9,7 +9,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Trees;
 import io.filereplication.log.NodeLog;
 import io.filereplication.snapshot.SnapshotStore.OwnFile;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.FileSource;
 import io.filereplication.store.SnapshotSource;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
@@ -248,7 +248,7 @@ public final class CheckpointSource implements SnapshotSource {
     }
 
     @Override
-    public LocalFiles.Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
+    public FileSource.Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         return stored.open(path, sha256, sizeBytes);
     }
 

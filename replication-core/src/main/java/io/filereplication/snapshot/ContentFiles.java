@@ -17,7 +17,6 @@ import io.filereplication.disk.SpaceReservations;
 import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.FileSource;
-import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
 import java.nio.ByteBuffer;
 import java.time.InstantSource;
@@ -436,19 +435,19 @@ final class ContentFiles {
     }
 
     /** See {@link FileSource#open}. */
-    LocalFiles.Opening open(FilePath label, Sha256 sha256, long sizeBytes) throws StorageException {
+    FileSource.Opening open(FilePath label, Sha256 sha256, long sizeBytes) throws StorageException {
         for (Content content = find(sha256, sizeBytes); content != null; content = find(sha256, sizeBytes)) {
             if (get(sha256, sizeBytes) == null) {
-                return new LocalFiles.Opening.NotReady();
+                return new FileSource.Opening.NotReady();
             }
             OpenFile opened = open(label, content);
             if (opened != null) {
-                return new LocalFiles.Opening.Opened(opened);
+                return new FileSource.Opening.Opened(opened);
             }
             // The content may have another file meanwhile.
             lose(content);
         }
-        return new LocalFiles.Opening.NotHere();
+        return new FileSource.Opening.NotHere();
     }
 
     private @Nullable OpenFile open(FilePath label, Content content) throws StorageException {

@@ -23,7 +23,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.snapshot.ContentFiles.Content;
 import io.filereplication.snapshot.ContentFiles.Linked;
 import io.filereplication.snapshot.ContentFiles.Pin;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.FileSource;
 import io.filereplication.store.SnapshotSource;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
@@ -351,7 +351,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
             }
 
             @Override
-            public LocalFiles.Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
+            public FileSource.Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
                 return SnapshotStore.this.open(path, sha256, sizeBytes);
             }
 
@@ -525,7 +525,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
 
     /** Opens the file with this content for a member. The path is only a label. */
     @Override
-    public LocalFiles.Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
+    public FileSource.Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         return files.open(path, sha256, sizeBytes);
     }
 

@@ -1,6 +1,7 @@
 package io.filereplication.store;
 
 import io.filereplication.FilePath;
+import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
@@ -9,7 +10,17 @@ import org.jspecify.annotations.Nullable;
 /** The complete files that this node can send to peers. Thread-safe; the methods block on the disk. */
 public interface FileSource {
     /** Opens a complete copy of this content of {@code path} for a peer or a reader. */
-    LocalFiles.Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException;
+    Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException;
+
+    /** The result of {@link #open}. The opened copy may be published or kept. */
+    sealed interface Opening {
+        record Opened(OpenFile file) implements Opening {}
+
+        /** There may be a copy, which must be verified first or cannot be read now. The caller should retry soon. */
+        record NotReady() implements Opening {}
+
+        record NotHere() implements Opening {}
+    }
 
     /**
      * The file with this content of {@code path} that this node is receiving and relays; null if there is none. Does

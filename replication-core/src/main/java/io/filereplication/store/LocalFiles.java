@@ -140,8 +140,6 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
     @Override
     void close();
 
-    // These types were released as members of this interface, so they cannot move to the parts that use them.
-
     /**
      * The files of another history that the manifest does not have: those at unregistered paths, and the versions that
      * the manifest has replaced or is about to replace. A path counts once for each such version.
@@ -159,24 +157,5 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
         public Surplus {
             first = List.copyOf(first);
         }
-    }
-
-    /**
-     * An object below the root that cannot be registered.
-     *
-     * @param isFile true for a file whose name cannot be a path, and for a directory that cannot be read and so may
-     *     have files; false for a link, a device or another file system
-     * @param reason completes a sentence that begins with the name
-     */
-    record Unregistrable(String name, boolean isFile, String reason) {}
-
-    /** The result of {@link #open}. The opened copy may be published or kept. */
-    sealed interface Opening {
-        record Opened(OpenFile file) implements Opening {}
-
-        /** There may be a copy, which must be verified first or cannot be read now. The caller should retry soon. */
-        record NotReady() implements Opening {}
-
-        record NotHere() implements Opening {}
     }
 }

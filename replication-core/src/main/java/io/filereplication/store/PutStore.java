@@ -61,8 +61,17 @@ public interface PutStore extends StoreQueries, FileSource {
         void file(FilePath path, long sizeBytes);
 
         /** Called for an object that cannot be registered. */
-        default void other(LocalFiles.Unregistrable object) {}
+        default void other(Unregistrable object) {}
     }
+
+    /**
+     * An object below the root that cannot be registered.
+     *
+     * @param isFile true for a file whose name cannot be a path, and for a directory that cannot be read and so may
+     *     have files; false for a link, a device or another file system
+     * @param reason completes a sentence that begins with the name
+     */
+    record Unregistrable(String name, boolean isFile, String reason) {}
 
     /**
      * Keeps files that are already in place at their paths, so that they can be registered there. Hashes each file, and

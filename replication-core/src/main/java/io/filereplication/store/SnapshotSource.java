@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
  * Snapshots that this node can send to peers. {@link SnapshotStore} is the implementation.
  *
  * <p>The files of all snapshots are found by digest and size alone. Their paths are only labels for the log. The source
- * itself hashes a file that is {@link LocalFiles.Opening.NotReady}, because peers request such a file repeatedly until
+ * itself hashes a file that is {@link FileSource.Opening.NotReady}, because peers request such a file repeatedly until
  * it is ready or gone.
  */
 public interface SnapshotSource extends FileSource {

@@ -13,7 +13,7 @@ import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.StorageException.Kind;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.FileSource;
 import io.filereplication.store.PromiseResult;
 import io.filereplication.store.PullStore;
 import io.filereplication.store.PullStore.Evidence;
@@ -298,7 +298,7 @@ final class LocalDiskTest extends DiskContract {
                 fixture.manifest.register(entry);
                 assertThat(store.open(entry.path(), entry.sha256(), entry.sizeBytes()))
                         .as(path)
-                        .isNotInstanceOf(LocalFiles.Opening.Opened.class);
+                        .isNotInstanceOf(FileSource.Opening.Opened.class);
                 assertThat(store.verify(entry, 0)).as(path).isEqualTo(PullStore.Presence.ABSENT);
                 assertThatThrownBy(() -> store.keepPlaced(entry.path()))
                         .as(path)
@@ -445,11 +445,11 @@ final class LocalDiskTest extends DiskContract {
             Files.move(root().resolve("a"), temporary.resolve("a"));
             Files.createSymbolicLink(root().resolve("a"), temporary.resolve("a"));
             assertThat(store.open(entry.path(), entry.sha256(), entry.sizeBytes()))
-                    .isInstanceOf(LocalFiles.Opening.NotReady.class);
+                    .isInstanceOf(FileSource.Opening.NotReady.class);
 
             assertThat(store.verify(entry, 0)).isEqualTo(PullStore.Presence.ABSENT);
             assertThat(store.open(entry.path(), entry.sha256(), entry.sizeBytes()))
-                    .isInstanceOf(LocalFiles.Opening.NotHere.class);
+                    .isInstanceOf(FileSource.Opening.NotHere.class);
         }
     }
 

@@ -12,7 +12,7 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.serve.AnswerChannel;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.FileSource;
 import io.filereplication.store.PromiseResult.Declined;
 import io.filereplication.store.PullStore;
 import io.filereplication.store.PullStore.Evidence;
@@ -132,7 +132,7 @@ final class RelayTest extends FetchFixture {
         arrives(11);
 
         assertThat(store.files().open(entry.path(), entry.sha256(), entry.sizeBytes()))
-                .isInstanceOf(LocalFiles.Opening.NotHere.class);
+                .isInstanceOf(FileSource.Opening.NotHere.class);
         assertThat(store.files().promise(List.of(entry), Evidence.REGISTERED_OR_PROMISED))
                 .containsExactly(Declined.NO_VERIFIED_COPY);
     }

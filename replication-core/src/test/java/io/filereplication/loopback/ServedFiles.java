@@ -7,7 +7,6 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.store.FileSource;
-import io.filereplication.store.LocalFiles;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Map;
@@ -77,16 +76,16 @@ public final class ServedFiles implements FileSource {
     }
 
     @Override
-    public LocalFiles.Opening open(FilePath path, Sha256 sha256, long sizeBytes) {
+    public FileSource.Opening open(FilePath path, Sha256 sha256, long sizeBytes) {
         Copy copy = copies.get(new Name(path, sha256));
         if (copy == null || copy.digests.sizeBytes() != sizeBytes) {
-            return new LocalFiles.Opening.NotHere();
+            return new FileSource.Opening.NotHere();
         }
         if (doubted.contains(path)) {
-            return new LocalFiles.Opening.NotReady();
+            return new FileSource.Opening.NotReady();
         }
         open.incrementAndGet();
-        return new LocalFiles.Opening.Opened(new MemoryFile(path, copy));
+        return new FileSource.Opening.Opened(new MemoryFile(path, copy));
     }
 
     private static final class Copy {

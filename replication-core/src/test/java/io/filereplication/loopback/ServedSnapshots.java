@@ -7,7 +7,7 @@ import io.filereplication.Sha256;
 import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
 import io.filereplication.StorageException;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.FileSource;
 import io.filereplication.store.SnapshotSource;
 import java.util.ArrayList;
 import java.util.List;
@@ -46,7 +46,7 @@ public final class ServedSnapshots implements SnapshotSource {
     }
 
     @Override
-    public LocalFiles.Opening open(FilePath label, Sha256 sha256, long sizeBytes) throws StorageException {
+    public FileSource.Opening open(FilePath label, Sha256 sha256, long sizeBytes) throws StorageException {
         return files.open(FilePath.of(sha256.hex()), sha256, sizeBytes);
     }
 

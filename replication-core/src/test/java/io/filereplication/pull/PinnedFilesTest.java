@@ -8,7 +8,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.filereplication.FileEntry;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Names;
-import io.filereplication.store.LocalFiles.Opening;
+import io.filereplication.store.FileSource.Opening;
 import io.filereplication.store.PendingFile;
 import java.time.Duration;
 import java.util.List;

@@ -12,7 +12,7 @@ import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.SnapshotPeers;
-import io.filereplication.store.LocalFiles.Opening;
+import io.filereplication.store.FileSource.Opening;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.HashMap;

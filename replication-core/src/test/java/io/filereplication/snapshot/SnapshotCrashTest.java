@@ -18,7 +18,7 @@ import io.filereplication.disk.PartialFile;
 import io.filereplication.disk.SimulatedCrash;
 import io.filereplication.log.NodeLog;
 import io.filereplication.snapshot.SnapshotStore.OwnFile;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.FileSource;
 import io.filereplication.store.StoreFixture;
 import io.filereplication.time.ManualScheduler;
 import java.nio.ByteBuffer;
@@ -172,7 +172,7 @@ final class SnapshotCrashTest {
     }
 
     private static byte[] read(SnapshotStore store, Sha256 sha256, long size) throws StorageException {
-        if (store.open(FilePath.of("f"), sha256, size) instanceof LocalFiles.Opening.Opened opened) {
+        if (store.open(FilePath.of("f"), sha256, size) instanceof FileSource.Opening.Opened opened) {
             try (OpenFile file = opened.file()) {
                 ByteBuffer all = ByteBuffer.allocate((int) size);
                 while (all.hasRemaining() && file.read(all, all.position()) > 0) {}

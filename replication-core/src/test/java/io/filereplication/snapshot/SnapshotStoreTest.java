@@ -21,7 +21,7 @@ import io.filereplication.disk.PartialFile;
 import io.filereplication.disk.Trees;
 import io.filereplication.log.NodeLog;
 import io.filereplication.snapshot.SnapshotStore.OwnFile;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.FileSource;
 import io.filereplication.testing.Modes;
 import io.filereplication.time.ManualScheduler;
 import java.nio.ByteBuffer;
@@ -82,7 +82,7 @@ final class SnapshotStoreTest {
 
     private byte[] served(FileEntry wanted) throws StorageException {
         if (store.open(wanted.path(), wanted.sha256(), wanted.sizeBytes())
-                instanceof LocalFiles.Opening.Opened opened) {
+                instanceof FileSource.Opening.Opened opened) {
             try (OpenFile file = opened.file()) {
                 ByteBuffer all = ByteBuffer.allocate((int) file.sizeBytes());
                 while (all.hasRemaining() && file.read(all, all.position()) >= 0) {}

@@ -16,7 +16,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
-import io.filereplication.store.LocalFiles.Opening;
+import io.filereplication.store.FileSource.Opening;
 import io.filereplication.store.PullStore.Evidence;
 import io.filereplication.store.PullStore.Whole;
 import io.filereplication.trash.TrashLimits;

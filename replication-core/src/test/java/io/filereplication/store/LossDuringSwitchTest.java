@@ -100,7 +100,7 @@ final class LossDuringSwitchTest {
 
         assertThat(isIntact.get(1, TimeUnit.MINUTES)).isFalse();
         assertThat(store.page(null, 10)).extracting(PublishedFile::entry).containsExactly(A, B);
-        assertThat(store.open(B.path(), B.sha256(), B.sizeBytes())).isNotInstanceOf(LocalFiles.Opening.Opened.class);
+        assertThat(store.open(B.path(), B.sha256(), B.sizeBytes())).isNotInstanceOf(FileSource.Opening.Opened.class);
         assertThat(fixture.toVerify).contains(B);
         assertChangeCompletes();
     }
@@ -119,7 +119,7 @@ final class LossDuringSwitchTest {
         assertThat(states).isNotEmpty().allMatch(PublishedFile::isDoubted);
 
         store = fixture.start(disk.losePower());
-        assertThat(store.open(B.path(), B.sha256(), B.sizeBytes())).isNotInstanceOf(LocalFiles.Opening.Opened.class);
+        assertThat(store.open(B.path(), B.sha256(), B.sizeBytes())).isNotInstanceOf(FileSource.Opening.Opened.class);
     }
 
     @Test

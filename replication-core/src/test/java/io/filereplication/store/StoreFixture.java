@@ -12,7 +12,7 @@ import io.filereplication.PrefixHasher;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.PartialFile;
-import io.filereplication.store.LocalFiles.Opening;
+import io.filereplication.store.FileSource.Opening;
 import io.filereplication.store.PullStore.Outcome;
 import io.filereplication.store.PullStore.Whole;
 import io.filereplication.testing.MapManifest;

@@ -29,7 +29,7 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.disk.SpaceReservations;
-import io.filereplication.store.LocalFiles.Opening;
+import io.filereplication.store.FileSource.Opening;
 import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.PromiseResult.Declined;
 import io.filereplication.store.PullStore.Evidence;
@@ -913,7 +913,7 @@ final class StoreTest {
             public void file(FilePath path, long sizeBytes) {}
 
             @Override
-            public void other(LocalFiles.Unregistrable object) {
+            public void other(PutStore.Unregistrable object) {
                 unreadable.add(object.name());
             }
         });

@@ -14,7 +14,7 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.RecordCodec;
-import io.filereplication.store.LocalFiles.Opening;
+import io.filereplication.store.FileSource.Opening;
 import io.filereplication.store.PullStore.Presence;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;

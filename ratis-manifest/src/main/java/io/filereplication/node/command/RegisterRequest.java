@@ -9,7 +9,7 @@ import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.RegisterProto;
 import io.filereplication.plugin.ReplicatedGroup;
-import io.filereplication.store.LocalFiles.Unregistrable;
+import io.filereplication.store.PutStore.Unregistrable;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;

@@ -12,7 +12,7 @@ import io.filereplication.node.control.proto.ControlProtocol.VerifyProto;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.status.FileStatus;
 import io.filereplication.store.LocalFiles.Surplus;
-import io.filereplication.store.LocalFiles.Unregistrable;
+import io.filereplication.store.PutStore.Unregistrable;
 import io.filereplication.time.Deadline;
 import java.io.IOException;
 import java.time.Duration;
