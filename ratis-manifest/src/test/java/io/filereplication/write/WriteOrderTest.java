@@ -29,6 +29,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -234,6 +235,25 @@ final class WriteOrderTest {
                 .withCauseInstanceOf(TooFewCopiesException.class);
         assertThat(missing).isCompletedExceptionally();
         assertThat(history).containsExactly("last");
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aChangeIsCancelledBeforeItsCallbackWritesOneOfItsPaths(boolean isTimeout) throws Exception {
+        CompletableFuture<?> slow = change("given up", SLOW, A).commitAsync();
+        FileChange note = change("note", A);
+        CompletableFuture<?> noted = slow.handle((_, _) -> {
+            CompletableFuture<?> written = note.commitAsync();
+            releaseSlow(); // the time in which a blocking write would wait
+            return written.isDone();
+        });
+        pass(1);
+
+        var _ = isTimeout ? slow.completeExceptionally(new TimeoutException()) : slow.cancel(false);
+
+        assertThat(noted.getNow(null)).isEqualTo(true);
+        assertThat(history).containsExactly("note");
+        assertThat(slow.isCancelled()).isEqualTo(!isTimeout);
     }
 
     @Test

@@ -90,10 +90,10 @@ public final class Callbacks {
 
     /**
      * Returns a future for the application with a {@code part} of the value of {@code ours}. Its callbacks never run on
-     * the thread that completes {@code ours}. If the application completes the future, {@code ours} is cancelled.
+     * the thread that completes {@code ours}. If the application completes the future, {@code ours} is cancelled before the callbacks run.
      */
     public <T, P> CompletableFuture<P> handOver(CompletableFuture<T> ours, Function<T, P> part) {
-        HandedOver<P> theirs = new HandedOver<>();
+        HandedOver<P> theirs = new HandedOver<>(ours);
         var _ = ours.whenComplete((value, failure) -> theirs.deliver(() -> {
             if (failure == null) {
                 theirs.complete(part.apply(value));
@@ -101,7 +101,8 @@ public final class Callbacks {
                 theirs.completeExceptionally(failure);
             }
         }));
-        var unusedToo = theirs.whenComplete((value, failure) -> ours.cancel(false));
+        // For completeAsync and obtrudeValue, which bypass the methods that HandedOver overrides.
+        var _ = theirs.whenComplete((value, failure) -> ours.cancel(false));
         return theirs;
     }
 
@@ -213,10 +214,18 @@ public final class Callbacks {
          */
         private final CompletableFuture<Optional<Runnable>> stalled = new CompletableFuture<>();
 
+        private final CompletableFuture<?> ours;
+
         private volatile boolean isForPlugin;
+        /** Once this is true, the cancellation of {@link #ours} must not become the outcome of this future. */
+        private volatile boolean isEnding;
+
+        HandedOver(CompletableFuture<?> ours) {
+            this.ours = ours;
+        }
 
         void deliver(Runnable completion) {
-            if (isDone()) {
+            if (isEnding || isDone()) {
                 stalled.complete(Optional.empty());
             } else if (isForPlugin) {
                 own.execute(completion);
@@ -241,23 +250,32 @@ public final class Callbacks {
             var _ = stalled.thenAccept(completion -> completion.ifPresent(own::execute));
         }
 
-        // The application can end this future itself. Its waiters then must not wait for its callbacks.
+        /**
+         * The application can end this future itself. Its callbacks may block, or write a path of the call, so neither
+         * the waiters nor the cancellation may wait for them.
+         */
+        private void beginEnd() {
+            isEnding = true;
+            ours.cancel(false);
+            stalled.complete(Optional.empty());
+        }
 
         @Override
         public boolean complete(T value) {
-            stalled.complete(Optional.empty());
+            beginEnd();
             return super.complete(value);
         }
 
         @Override
         public boolean completeExceptionally(Throwable failure) {
-            stalled.complete(Optional.empty());
+            Objects.requireNonNull(failure, "failure");
+            beginEnd();
             return super.completeExceptionally(failure);
         }
 
         @Override
         public boolean cancel(boolean mayInterrupt) {
-            stalled.complete(Optional.empty());
+            beginEnd();
             return super.cancel(mayInterrupt);
         }
 

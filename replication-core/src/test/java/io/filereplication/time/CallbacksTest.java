@@ -161,6 +161,7 @@ final class CallbacksTest {
         CompletableFuture<String> theirs = new Callbacks(Runnable::run).handOver(ours, value -> value);
         Thread waiter = new Thread(new FutureTask<>(theirs::join));
         CompletableFuture<Boolean> callback = theirs.handle((value, failure) -> {
+            assertThat(ours).isCancelled();
             // Like each waiter of a CompletableFuture, ours may help to run the callbacks.
             if (!Thread.currentThread().equals(waiter)) {
                 await().atMost(TIMEOUT).until(() -> !waiter.isAlive());
@@ -177,6 +178,6 @@ final class CallbacksTest {
         }
 
         assertThat(callback).succeedsWithin(TIMEOUT);
-        await().atMost(TIMEOUT).until(ours::isCancelled);
+        assertThat(theirs.isCancelled()).isEqualTo(end.equals("cancel"));
     }
 }
