@@ -195,6 +195,8 @@ public interface FileChange extends AutoCloseable {
      * Like {@link #copy}, but keeps the attributes and the creation time, and deletes the source. The change conflicts
      * unless the source's path still has {@code source}. A move counts as a put and a delete.
      *
+     * <p>A target that already has the same bytes is renewed, and gets the later of the two creation times.
+     *
      * <p>The same change may give the source's path another file, so two moves can swap two files. The target may be
      * below the source.
      *

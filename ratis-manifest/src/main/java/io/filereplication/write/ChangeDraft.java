@@ -172,12 +172,16 @@ public abstract class ChangeDraft implements FileChange {
         }
     }
 
-    /** Gives {@code target} the content, the creation time and the attributes of {@code source}. */
     protected void recordRestore(FileEntry source, FilePath target) {
+        recordOlder(source, target);
+        skipRenewal(target);
+    }
+
+    /** Gives {@code target} the content, the creation time and the attributes of {@code source}. */
+    private void recordOlder(FileEntry source, FilePath target) {
         recordPut(target, source.sha256(), source.sizeBytes(), source.createdAt(), source.attributes());
         sources.put(target, source);
         older.add(target);
-        skipRenewal(target);
     }
 
     /** Lets the file at {@code path} keep its age if this change puts the same bytes there. */
@@ -185,8 +189,12 @@ public abstract class ChangeDraft implements FileChange {
         unrenewed.add(path);
     }
 
+    /** Renews a target with the same bytes, which would otherwise stay older than the moved file. */
     protected void recordMove(FileEntry source, FilePath target) {
-        recordRestore(source, target);
+        recordOlder(source, target);
+        if (target.equals(source.path())) {
+            skipRenewal(target);
+        }
         moved.add(source.path());
         expect(source.path(), source);
     }

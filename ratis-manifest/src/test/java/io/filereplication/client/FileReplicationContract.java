@@ -311,15 +311,31 @@ abstract class FileReplicationContract {
     }
 
     @Test
-    void aMoveARestoreAndACopyOntoTheSamePathRenewNothing() throws Exception {
+    void aMoveOverEqualBytesLeavesTheLaterCreationTime() throws Exception {
+        FileEntry older = put("moved-over/older", "text");
+        FileEntry target = later(older, (change, _) -> change.put(FilePath.of("moved-over/a"), source("text")));
+        FileEntry fresh = later(target, (change, _) -> change.put(FilePath.of("moved-over/fresh"), source("text")));
+
+        FileEntry moved = later(fresh, (change, _) -> change.move(fresh, target.path()));
+
+        assertThat(moved.createdAt()).isEqualTo(fresh.createdAt());
+        assertThat(moved.contentLsn()).isEqualTo(target.contentLsn());
+        try (FileChange expiry = files().change()) {
+            expiry.delete(target.path()).expect(target.path(), target);
+            assertThatThrownBy(expiry::commit).isInstanceOf(ChangeRefusedException.class);
+        }
+        assertThat(later(moved, (change, _) -> change.move(older, target.path())).createdAt())
+                .isEqualTo(fresh.createdAt());
+    }
+
+    @Test
+    void aRestoreAndAMoveOrCopyOntoItsSourceRenewNothing() throws Exception {
         FileEntry first = put("unrenewed/a", "text");
         FilePath path = first.path();
-        FileEntry twin = later(
-                first, (change, present) -> change.put(FilePath.of("unrenewed/twin"), source("text"), Attributes.NONE));
 
-        assertThat(later(twin, (change, present) -> change.copy(first, path, Attributes.NONE)))
+        assertThat(later(first, (change, present) -> change.copy(first, path, Attributes.NONE)))
                 .isEqualTo(first);
-        assertThat(later(twin, (change, present) -> change.move(twin, path))).isEqualTo(first);
+        assertThat(later(first, (change, present) -> change.move(first, path))).isEqualTo(first);
         try (ReadableByteChannel copy = Files.newByteChannel(source("text"))) {
             assertThat(later(first, (change, present) -> change.restore(first, copy)))
                     .isEqualTo(first);
