@@ -103,17 +103,17 @@ public interface FileChange extends AutoCloseable {
      * waits between two pieces. Finish or close the file before the commit.
      *
      * <p>Pass the size if you know it. A file that cannot fit then fails here, whereas one of unknown size first pushes
-     * the whole trash out. The size is only a hint, so compare it with the received bytes before
-     * {@link NewFile#finish}. Its space is reserved at once, so limit a size that a client has announced: while that
+     * the whole trash out. Its space is reserved at once, so limit a size that a client has announced: while that
      * client sends nothing, other puts and fetches can lack the space.
      *
-     * @param sizeHint the expected size in bytes, for which disk space is reserved; 0 if unknown
+     * @param sizeBytes the exact size; 0 if it is unknown. A write beyond this size, or an earlier
+     *     {@link NewFile#finish}, fails with {@link StorageException.Kind#CHANGED}, and closes the file
      */
-    NewFile create(FilePath path, long sizeHint) throws StorageException;
+    NewFile create(FilePath path, long sizeBytes) throws StorageException;
 
     /** A file that is being written; see {@link #create}. Used by one thread at a time, like its change. */
     interface NewFile extends AutoCloseable {
-        /** Appends all remaining bytes. Blocks while the disk writes them. A failure of the disk closes the file. */
+        /** Appends all remaining bytes. Blocks while the disk writes them. A failure closes the file. */
         void write(ByteBuffer bytes) throws StorageException;
 
         /** Adds the file to the change, and returns the digest of its bytes. Call this once. */

@@ -32,8 +32,8 @@ public final class StorageException extends Exception {
         /** The file system does not support a hard link to this file, or the link is not on the same mount. */
         NO_LINKS,
         /**
-         * Another program changed the file while it was read. Nothing was registered. Retry when the other program has
-         * finished.
+         * Another program changed the file while it was read, or the bytes do not have the announced size or content.
+         * Nothing was registered. Retry with a complete source that no program writes.
          */
         CHANGED
     }

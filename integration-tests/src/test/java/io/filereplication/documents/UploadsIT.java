@@ -7,11 +7,11 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.filereplication.FileChange;
 import io.filereplication.FileReplication;
 import io.filereplication.Sha256;
+import io.filereplication.StorageException;
 import io.filereplication.client.InMemoryFileReplication;
 import io.filereplication.cluster.TestCluster;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
-import java.io.EOFException;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
@@ -54,7 +54,7 @@ class UploadsIT {
     void anUploadThatEndsEarlyRegistersNothing() {
         FileReplication files = new InMemoryFileReplication();
 
-        assertThatThrownBy(() -> upload(files, new byte[BYTES - 1], BYTES)).isInstanceOf(EOFException.class);
+        assertThatThrownBy(() -> upload(files, new byte[BYTES - 1], BYTES)).isInstanceOf(StorageException.class);
 
         assertThat(files.list("", null, 1)).isEmpty();
     }

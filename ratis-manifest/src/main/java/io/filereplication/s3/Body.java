@@ -65,10 +65,10 @@ final class Body implements AutoCloseable {
     }
 
     /** Sends the bytes to the disk, as the next content of {@code path}. Call this before the first write. */
-    void streamTo(FilePath path, long sizeHint) throws StorageException {
+    void streamTo(FilePath path, long declaredBytes) throws StorageException {
         change = WriteOrder.asBlocking(files.change());
         try {
-            file = change.create(path, Math.max(0, sizeHint));
+            file = change.create(path, Math.max(0, declaredBytes));
         } catch (Throwable e) {
             close();
             throw e;

@@ -101,9 +101,9 @@ public abstract class ChangeDraft implements FileChange {
     }
 
     @Override
-    public NewFile create(FilePath path, long sizeHint) throws StorageException {
+    public NewFile create(FilePath path, long sizeBytes) throws StorageException {
         requireNew(path);
-        CreatedFile file = new CreatedFile(path, beginFile(path, sizeHint));
+        CreatedFile file = new CreatedFile(path, sizeBytes, beginFile(path, sizeBytes));
         unfinished.add(file);
         return file;
     }
@@ -111,14 +111,19 @@ public abstract class ChangeDraft implements FileChange {
     /** Stores the bytes for {@link #create}. The result gets no call after its close. */
     protected abstract NewFile beginFile(FilePath path, long sizeHint) throws StorageException;
 
-    /** Prevents the commit until it is finished or abandoned. */
+    /** Enforces the announced size, and prevents the commit until it is finished or abandoned. */
     private final class CreatedFile implements NewFile {
         private final FilePath path;
+        /** At most 0 if the size is unknown. */
+        private final long announcedBytes;
+
+        private long receivedBytes;
         /** Null after the close. */
         private @Nullable NewFile stored;
 
-        CreatedFile(FilePath path, NewFile stored) {
+        CreatedFile(FilePath path, long announcedBytes, NewFile stored) {
             this.path = path;
+            this.announcedBytes = announcedBytes;
             this.stored = stored;
         }
 
@@ -132,7 +137,12 @@ public abstract class ChangeDraft implements FileChange {
         @Override
         public void write(ByteBuffer bytes) throws StorageException {
             try {
-                stored().write(bytes);
+                NewFile file = stored();
+                receivedBytes += bytes.remaining();
+                if (announcedBytes > 0 && receivedBytes > announcedBytes) {
+                    throw wrongSize();
+                }
+                file.write(bytes);
             } catch (Throwable e) {
                 close(); // the disk may have a part of the bytes
                 MemoryShortages.report(e);
@@ -143,9 +153,21 @@ public abstract class ChangeDraft implements FileChange {
         @Override
         public Sha256 finish(Attributes attributes) throws StorageException {
             requireNew(path);
-            Sha256 digest = stored().finish(Objects.requireNonNull(attributes, "attributes"));
+            NewFile file = stored();
+            if (receivedBytes < announcedBytes) {
+                close();
+                throw wrongSize();
+            }
+            Sha256 digest = file.finish(Objects.requireNonNull(attributes, "attributes"));
             close();
             return digest;
+        }
+
+        private StorageException wrongSize() {
+            return new StorageException(
+                    StorageException.Kind.CHANGED,
+                    path + " has " + receivedBytes + " bytes instead of the announced " + announcedBytes
+                            + ", so it is not added: send it again, or pass 0 to create if the size is an estimate");
         }
 
         @Override

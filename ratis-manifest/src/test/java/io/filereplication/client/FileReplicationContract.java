@@ -65,6 +65,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.awaitility.core.ConditionFactory;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -1319,6 +1320,36 @@ abstract class FileReplicationContract {
             assertThat(change.commit().get(0).sha256()).isEqualTo(digest);
         }
         assertThat(text("pieces/a")).isEqualTo("one,one,");
+    }
+
+    @Test
+    void aCreatedFileIsAddedOnlyWithItsAnnouncedSize() throws Exception {
+        try (FileChange change = files().change()) {
+            FileChange.NewFile tooShort = change.create(FilePath.of("sized/short"), 1_000);
+            tooShort.write(ByteBuffer.allocate(400));
+            assertWrongSize(() -> tooShort.finish(HOT), "sized/short has 400 bytes");
+
+            FileChange.NewFile tooLong = change.create(FilePath.of("sized/long"), 1_000);
+            tooLong.write(ByteBuffer.allocate(1_000));
+            assertWrongSize(() -> tooLong.write(ByteBuffer.allocate(1)), "sized/long has 1001 bytes");
+            assertThatIllegalStateException().isThrownBy(() -> tooLong.finish(HOT));
+
+            FileChange.NewFile exact = change.create(FilePath.of("sized/exact"), 1_000);
+            exact.write(ByteBuffer.allocate(400));
+            exact.write(ByteBuffer.allocate(700).position(100));
+            exact.finish(HOT);
+            change.commit();
+        }
+        assertThat(files().list("sized/", null, 10))
+                .extracting(FileEntry::path)
+                .containsExactly(FilePath.of("sized/exact"));
+    }
+
+    private static void assertWrongSize(ThrowingCallable call, String text) {
+        assertThatThrownBy(call)
+                .hasMessageContainingAll(text, "1000")
+                .isInstanceOfSatisfying(
+                        StorageException.class, e -> assertThat(e.kind()).isEqualTo(StorageException.Kind.CHANGED));
     }
 
     @Test
