@@ -13,6 +13,10 @@ import java.nio.channels.SeekableByteChannel;
  * <p>A node verifies the bytes that each read returns. If the disk has damaged them, the read fails with
  * {@link StorageException.Kind#FAILED}, and the node fetches the file again. This open file stays damaged, so repeat
  * the read with {@link FileReplication#openCurrent}, which waits for the repair.
+ *
+ * <p>The node reads and verifies complete blocks of 64 KiB, so a small read at a random position costs as much as a
+ * read of 64 KiB. Each stream and channel keeps its last block, and calls of {@link #read} share one. To read several
+ * ranges in turn in small pieces, use a stream or a channel for each.
  */
 public interface OpenFile extends AutoCloseable {
     FilePath path();
@@ -48,12 +52,12 @@ public interface OpenFile extends AutoCloseable {
     }
 
     /**
-     * Returns an unbuffered stream of exactly {@code length} bytes from {@code position}, for one thread at a time. If
+     * Returns a stream of exactly {@code length} bytes from {@code position}, for one thread at a time. If
      * another program has truncated the file, a read throws an {@link java.io.EOFException}, so the stream never ends
      * early.
      *
      * <p><b>Closing the stream closes this file,</b> so you can pass the stream to a framework that closes it. The
-     * stream has no resources of its own: to read several ranges, close only the file. A framework may drop the stream
+     * stream needs no closing of its own: to read several ranges, close only the file. A framework may drop the stream
      * if it replies 304, so compare the ETag first.
      *
      * @throws IllegalArgumentException if the range does not lie within {@link #sizeBytes()}
@@ -63,7 +67,7 @@ public interface OpenFile extends AutoCloseable {
     }
 
     /**
-     * Returns an unbuffered, read-only channel at position 0, for one thread at a time. It fails as
+     * Returns a read-only channel at position 0, for one thread at a time. It fails as
      * {@link #newInputStream(long, long)} does, and <b>closing the channel closes this file.</b> Unlike with a
      * {@link java.nio.channels.FileChannel}, an interrupt closes nothing.
      */
@@ -92,6 +96,16 @@ public interface OpenFile extends AutoCloseable {
             @Override
             public int read(ByteBuffer target, long position) throws StorageException {
                 return content.read(target, position);
+            }
+
+            @Override
+            public InputStream newInputStream(long position, long length) {
+                return content.newInputStream(position, length);
+            }
+
+            @Override
+            public SeekableByteChannel newChannel() {
+                return content.newChannel();
             }
 
             @Override

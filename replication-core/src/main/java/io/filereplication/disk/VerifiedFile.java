@@ -9,10 +9,12 @@ import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.StorageException;
+import java.io.InputStream;
 import java.lang.ref.Reference;
 import java.lang.ref.SoftReference;
 import java.nio.ByteBuffer;
 import java.nio.IntBuffer;
+import java.nio.channels.SeekableByteChannel;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
 
@@ -31,11 +33,9 @@ public final class VerifiedFile implements OpenFile {
     private final Runnable repair;
     private final AtomicBoolean isReported = new AtomicBoolean();
     private volatile PrefixDigests digests;
-    /**
-     * The verified block that was last read in part, because the next read of a stream continues in it. Soft, because
-     * thousands of slow clients can each keep a file open.
-     */
-    private volatile Reference<Block> partlyRead = NO_BLOCK;
+    private volatile boolean isClosed;
+    /** Serves the reads that belong to no stream or channel. */
+    private final Cursor positional = new Cursor();
 
     /**
      * @param digests those of {@code file}; with checksums, unless it has at most one chunk
@@ -63,43 +63,83 @@ public final class VerifiedFile implements OpenFile {
 
     @Override
     public int read(ByteBuffer target, long position) throws StorageException {
-        if (position < 0 || target.isReadOnly() || !target.hasRemaining()) {
-            return file.read(target, position); // rejects the arguments, or returns no byte
-        }
-        int wanted = (int) Math.min(target.remaining(), Math.max(0, sizeBytes() - position));
-        int count = 0;
-        while (count < wanted) {
-            int more = readSome(target.slice(target.position() + count, wanted - count), position + count);
-            if (more == 0) {
-                break;
-            }
-            count += more;
-        }
-        target.position(target.position() + count);
-        return count == 0 ? -1 : count;
+        return positional.read(target, position);
     }
 
-    /** Reads complete blocks, or a part of one. Returns the number of bytes, which is 0 if the file was truncated. */
-    private int readSome(ByteBuffer target, long position) throws StorageException {
-        int offset = (int) (position % BLOCK_BYTES);
-        boolean reachesEnd = position + target.remaining() == sizeBytes();
-        int inBlocks = reachesEnd ? target.remaining() : target.remaining() / BLOCK_BYTES * BLOCK_BYTES;
-        if (offset == 0 && inBlocks > 0) {
-            return readBlocks(target.limit(inBlocks), position) ? inBlocks : 0;
-        }
-        long start = position - offset;
-        Block block = partlyRead.get();
-        // An interrupt must fail the read, even if the block is in memory.
-        if (block == null || block.start() != start || Thread.currentThread().isInterrupted()) {
-            block = new Block(start, ByteBuffer.allocate((int) Math.min(BLOCK_BYTES, sizeBytes() - start)));
-            if (!readBlocks(block.bytes(), start)) {
-                return 0;
+    @Override
+    public InputStream newInputStream(long position, long length) {
+        return new Cursor().newInputStream(position, length);
+    }
+
+    @Override
+    public SeekableByteChannel newChannel() {
+        return new Cursor().newChannel();
+    }
+
+    /** The file as one reader sees it. Each stream and channel has its own, so that they do not evict each other's block. */
+    private final class Cursor implements OpenFile {
+        /**
+         * The verified block that was last read in part, because the next read continues in it. Soft, because thousands
+         * of slow clients can each keep a file open.
+         */
+        private volatile Reference<Block> partlyRead = NO_BLOCK;
+
+        @Override
+        public int read(ByteBuffer target, long position) throws StorageException {
+            if (position < 0 || target.isReadOnly() || !target.hasRemaining()) {
+                return file.read(target, position); // rejects the arguments, or returns no byte
             }
-            partlyRead = new SoftReference<>(block);
+            int wanted = (int) Math.min(target.remaining(), Math.max(0, sizeBytes() - position));
+            int count = 0;
+            while (count < wanted) {
+                int more = readSome(target.slice(target.position() + count, wanted - count), position + count);
+                if (more == 0) {
+                    break;
+                }
+                count += more;
+            }
+            target.position(target.position() + count);
+            return count == 0 ? -1 : count;
         }
-        int count = Math.min(target.remaining(), block.bytes().capacity() - offset);
-        target.put(block.bytes().array(), offset, count);
-        return count;
+
+        /** Reads complete blocks, or a part of one. Returns the number of bytes, which is 0 if the file was truncated. */
+        private int readSome(ByteBuffer target, long position) throws StorageException {
+            int offset = (int) (position % BLOCK_BYTES);
+            boolean reachesEnd = position + target.remaining() == sizeBytes();
+            int inBlocks = reachesEnd ? target.remaining() : target.remaining() / BLOCK_BYTES * BLOCK_BYTES;
+            if (offset == 0 && inBlocks > 0) {
+                return readBlocks(target.limit(inBlocks), position) ? inBlocks : 0;
+            }
+            long start = position - offset;
+            Block block = partlyRead.get();
+            boolean mustFail = isClosed || Thread.currentThread().isInterrupted(); // even if the block is in memory
+            if (block == null || block.start() != start || mustFail) {
+                block = new Block(start, ByteBuffer.allocate((int) Math.min(BLOCK_BYTES, sizeBytes() - start)));
+                if (!readBlocks(block.bytes(), start)) {
+                    return 0;
+                }
+                partlyRead = new SoftReference<>(block);
+            }
+            int count = Math.min(target.remaining(), block.bytes().capacity() - offset);
+            target.put(block.bytes().array(), offset, count);
+            return count;
+        }
+
+        @Override
+        public FilePath path() {
+            return file.path();
+        }
+
+        @Override
+        public PrefixDigests digests() {
+            return digests;
+        }
+
+        @Override
+        public void close() {
+            partlyRead = NO_BLOCK;
+            VerifiedFile.this.close();
+        }
     }
 
     /** Fills {@code blocks} with verified bytes. Returns false if the file was truncated. */
@@ -161,7 +201,8 @@ public final class VerifiedFile implements OpenFile {
 
     @Override
     public void close() {
-        partlyRead = NO_BLOCK;
+        isClosed = true;
+        positional.partlyRead = NO_BLOCK;
         file.close();
     }
 }

@@ -16,9 +16,13 @@ import io.filereplication.disk.Names;
 import io.filereplication.disk.RecordCodec;
 import io.filereplication.store.FileSource.Opening;
 import io.filereplication.store.PullStore.Presence;
+import java.io.IOException;
+import java.io.InputStream;
 import java.nio.ByteBuffer;
+import java.nio.channels.Channels;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -139,6 +143,29 @@ final class VerifiedReadsTest {
         assertDamageIsFound(readBefore);
         assertDamageIsFound(fixture.pull(store, "b", bytes(size, 3), 2));
         assertThat(disk.list(Names.CHECKSUMS)).isEmpty();
+    }
+
+    @Test
+    void eachStreamAndChannelReadsItsBlockOnce() throws Exception {
+        FileEntry entry = fixture.pull(store, "a", LARGE, 1);
+        OpenFile file = OpenFile.of(entry, open(entry)); // as openCurrent returns it
+        List<InputStream> streams = List.of(
+                file.newInputStream(),
+                file.newInputStream(BLOCK_BYTES, 10),
+                Channels.newInputStream(file.newChannel().position(2 * BLOCK_BYTES)),
+                Channels.newInputStream(file.newChannel().position(3 * BLOCK_BYTES)));
+
+        for (int offset = 0; offset < 3; offset++) {
+            for (int block = 0; block < streams.size(); block++) {
+                assertThat((byte) streams.get(block).read()).isEqualTo(LARGE[block * BLOCK_BYTES + offset]);
+                if (offset == 0) {
+                    disk.rot("a", block * BLOCK_BYTES); // a second read of the block would fail
+                }
+            }
+        }
+
+        streams.getLast().close();
+        assertThatThrownBy(() -> streams.getFirst().read()).isInstanceOf(IOException.class);
     }
 
     @Test
