@@ -52,9 +52,8 @@ public interface OpenFile extends AutoCloseable {
     }
 
     /**
-     * Returns a stream of exactly {@code length} bytes from {@code position}, for one thread at a time. If
-     * another program has truncated the file, a read throws an {@link java.io.EOFException}, so the stream never ends
-     * early.
+     * Returns a stream of exactly {@code length} bytes from {@code position}, for one thread at a time. If another
+     * program has truncated the file, a read throws an {@link java.io.EOFException}, so the stream never ends early.
      *
      * <p><b>Closing the stream closes this file,</b> so you can pass the stream to a framework that closes it. The
      * stream needs no closing of its own: to read several ranges, close only the file. A framework may drop the stream
@@ -67,8 +66,8 @@ public interface OpenFile extends AutoCloseable {
     }
 
     /**
-     * Returns a read-only channel at position 0, for one thread at a time. It fails as
-     * {@link #newInputStream(long, long)} does, and <b>closing the channel closes this file.</b> Unlike with a
+     * Returns a read-only channel at position 0, for one thread at a time. It fails as {@link #newInputStream(long,
+     * long)} does, and <b>closing the channel closes this file.</b> Unlike with a
      * {@link java.nio.channels.FileChannel}, an interrupt closes nothing.
      */
     default SeekableByteChannel newChannel() {

@@ -325,7 +325,8 @@ abstract class FileReplicationContract {
             expiry.delete(target.path()).expect(target.path(), target);
             assertThatThrownBy(expiry::commit).isInstanceOf(ChangeRefusedException.class);
         }
-        assertThat(later(moved, (change, _) -> change.move(older, target.path())).createdAt())
+        assertThat(later(moved, (change, _) -> change.move(older, target.path()))
+                        .createdAt())
                 .isEqualTo(fresh.createdAt());
     }
 

@@ -76,7 +76,10 @@ public final class VerifiedFile implements OpenFile {
         return new Cursor().newChannel();
     }
 
-    /** The file as one reader sees it. Each stream and channel has its own, so that they do not evict each other's block. */
+    /**
+     * The file as one reader sees it. Each stream and channel has its own, so that they do not evict each other's
+     * block.
+     */
     private final class Cursor implements OpenFile {
         /**
          * The verified block that was last read in part, because the next read continues in it. Soft, because thousands
@@ -102,7 +105,9 @@ public final class VerifiedFile implements OpenFile {
             return count == 0 ? -1 : count;
         }
 
-        /** Reads complete blocks, or a part of one. Returns the number of bytes, which is 0 if the file was truncated. */
+        /**
+         * Reads complete blocks, or a part of one. Returns the number of bytes, which is 0 if the file was truncated.
+         */
         private int readSome(ByteBuffer target, long position) throws StorageException {
             int offset = (int) (position % BLOCK_BYTES);
             boolean reachesEnd = position + target.remaining() == sizeBytes();

@@ -90,7 +90,8 @@ public final class Callbacks {
 
     /**
      * Returns a future for the application with a {@code part} of the value of {@code ours}. Its callbacks never run on
-     * the thread that completes {@code ours}. If the application completes the future, {@code ours} is cancelled before the callbacks run.
+     * the thread that completes {@code ours}. If the application completes the future, {@code ours} is cancelled before
+     * the callbacks run.
      */
     public <T, P> CompletableFuture<P> handOver(CompletableFuture<T> ours, Function<T, P> part) {
         HandedOver<P> theirs = new HandedOver<>(ours);

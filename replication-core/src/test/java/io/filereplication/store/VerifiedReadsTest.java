@@ -16,7 +16,6 @@ import io.filereplication.disk.Names;
 import io.filereplication.disk.RecordCodec;
 import io.filereplication.store.FileSource.Opening;
 import io.filereplication.store.PullStore.Presence;
-import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
@@ -165,7 +164,7 @@ final class VerifiedReadsTest {
         }
 
         streams.getLast().close();
-        assertThatThrownBy(() -> streams.getFirst().read()).isInstanceOf(IOException.class);
+        assertThatThrownBy(() -> streams.getFirst().read()).hasMessageContaining("closed");
     }
 
     @Test
