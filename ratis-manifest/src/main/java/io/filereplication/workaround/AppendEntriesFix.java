@@ -128,7 +128,7 @@ public final class AppendEntriesFix implements ServerInterceptor {
         var _ = done.whenComplete((reply, error) -> {
             // After a failed write, the log worker of Ratis does nothing more, and its flush index stays wrong.
             Throwable cause = error == null ? null : JavaUtils.unwrapCompletionException(error);
-            boolean logFailed = cause instanceof IOException && !isRejected(cause) && log.contains(last);
+            boolean logFailed = cause instanceof IOException && log.contains(last);
             if (!logFailed) {
                 pending.remove(first.getAsLong());
             }
@@ -139,14 +139,6 @@ public final class AppendEntriesFix implements ServerInterceptor {
     static boolean isFlushed(RaftLog log, long onDisk) {
         TermIndex last = log.getLastEntryTermIndex();
         return last == null || last.getIndex() <= onDisk;
-    }
-
-    /**
-     * Ratis rejects a request while another thread writes to the log. After a lost connection, a leader's old and new
-     * connection may bring the same entries at the same time. The other thread has noted its own replacement.
-     */
-    private static boolean isRejected(Throwable failure) {
-        return failure.getCause() instanceof IllegalStateException;
     }
 
     private static OptionalLong firstReplaced(RaftLog log, AppendEntriesRequestProto request) {
@@ -168,12 +160,18 @@ public final class AppendEntriesFix implements ServerInterceptor {
             return null;
         }
         try {
-            RaftLog log =
-                    running.getDivision(RaftGroupId.valueOf(group.getId())).getRaftLog();
-            return log.isOpened() ? log : null;
-        } catch (IOException | IllegalStateException e) {
-            // The group was removed, or the server is just opening it.
-            return null;
+            RaftServer.Division division = running.getDivision(RaftGroupId.valueOf(group.getId()));
+            return hasOpenLog(division) ? division.getRaftLog() : null;
+        } catch (IOException e) {
+            return null; // The group was removed.
+        }
+    }
+
+    static boolean hasOpenLog(RaftServer.Division division) {
+        try {
+            return division.getRaftLog().isOpened();
+        } catch (IllegalStateException e) {
+            return false; // The server is just opening the group.
         }
     }
 

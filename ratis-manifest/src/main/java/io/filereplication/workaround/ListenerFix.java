@@ -1,6 +1,9 @@
 package io.filereplication.workaround;
 
+import java.util.List;
 import java.util.concurrent.Executor;
+import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.DivisionInfo;
@@ -8,6 +11,7 @@ import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.leader.FollowerInfo;
 import org.apache.ratis.server.leader.LogAppender;
+import org.apache.ratis.server.raftlog.LogProtoUtils;
 import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 
@@ -70,6 +74,41 @@ public final class ListenerFix {
         return isListed && info.isFollower() ? RaftPeerRole.LISTENER : null;
     }
 
+    /**
+     * Runs Ratis's handling of a request with these entries. Call this under the group's lock.
+     *
+     * <p>Ratis promotes a listener when a configuration without old peers lists it as a voter. It then waits under the
+     * lock for the listener's timer, which may be waiting for that lock. So the listener gets its new role beforehand,
+     * and keeps its timer. It gets the old role back if Ratis has not adopted the configuration.
+     */
+    static void promoteFor(List<LogEntryProto> entries, RaftServer.Division division, Runnable handling) {
+        boolean isPromoted = division.getInfo().isListener()
+                && Stream.concat(Stream.of(division.getRaftConf()), configurations(entries))
+                        .anyMatch(configuration -> promotes(configuration, division.getId()))
+                && setRole(division, RaftPeerRole.FOLLOWER);
+        try {
+            handling.run();
+        } finally {
+            if (isPromoted && division.getRaftConf().getPeer(division.getId(), RaftPeerRole.FOLLOWER) == null) {
+                var _ = setRole(division, RaftPeerRole.LISTENER);
+            }
+        }
+    }
+
+    private static Stream<RaftConfiguration> configurations(List<LogEntryProto> entries) {
+        return entries.stream().filter(LogEntryProto::hasConfigurationEntry).map(LogProtoUtils::toRaftConfiguration);
+    }
+
+    private static boolean promotes(RaftConfiguration configuration, RaftPeerId self) {
+        return configuration.getPreviousPeers().isEmpty() && configuration.getPeer(self, RaftPeerRole.FOLLOWER) != null;
+    }
+
+    private static boolean setRole(RaftServer.Division division, RaftPeerRole role) {
+        return PrivateAccess.LISTENER_ROLE.use(division, ratis -> {
+            var _ = ratis.call(division, "setRole", role, "its configuration");
+        });
+    }
+
     private static void takeRole(RaftServer.Division division) {
         PrivateAccess.LISTENER_ROLE.use(division, ratis -> {
             synchronized (division) {
@@ -80,7 +119,7 @@ public final class ListenerFix {
                     // requests.
                     var _ = ratis.call(division, "startAsPeer", role);
                 } else if (role != null) {
-                    var _ = ratis.call(division, "setRole", role, "its configuration");
+                    var _ = setRole(division, role);
                 }
             }
         });

@@ -1,0 +1,221 @@
+package io.filereplication.workaround;
+
+import static io.filereplication.plugin.EmbeddedMember.newPeer;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.plugin.EmbeddedMember;
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.FileReplicationPlugin;
+import io.filereplication.plugin.GroupSettings;
+import io.filereplication.plugin.LocalCluster;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotReplyProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.SnapshotChunkProto;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
+import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
+import org.apache.ratis.proto.RaftProtos.StartLeaderElectionRequestProto;
+import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.raftlog.RaftLog;
+import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
+import org.apache.ratis.thirdparty.io.grpc.netty.NettyChannelBuilder;
+import org.apache.ratis.thirdparty.io.grpc.stub.StreamObserver;
+import org.apache.ratis.util.ProtoUtils;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One real server, whose leaders and candidates the test plays. Each request has a stream of its own, as it would after
+ * a lost connection. The server campaigns only when the test says so.
+ */
+final class PlayedPeers implements AutoCloseable {
+    static final Duration TIMEOUT = Duration.ofMinutes(1);
+
+    private final LocalCluster cluster = new LocalCluster();
+    private final EmbeddedMember member = cluster.member("n1");
+    private final ManagedChannel channel = NettyChannelBuilder.forTarget(
+                    member.peer().getAddress())
+            .usePlaintext()
+            .build();
+
+    /** The real server comes first. */
+    final List<RaftPeer> peers = List.of(member.peer(), newPeer("n2"), newPeer("n3"));
+
+    /** A test may change these before the start. */
+    final RaftProperties properties = member.plainProperties();
+
+    private final Parameters parameters = new Parameters();
+    private RaftServer server;
+
+    PlayedPeers() {
+        setElectionTimeout("10min");
+    }
+
+    void setElectionTimeout(String timeout) {
+        properties.set(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY, timeout);
+        properties.set(RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY, timeout);
+        properties.set(RaftServerConfigKeys.Rpc.FIRST_ELECTION_TIMEOUT_MIN_KEY, timeout);
+        properties.set(RaftServerConfigKeys.Rpc.FIRST_ELECTION_TIMEOUT_MAX_KEY, timeout);
+    }
+
+    /** A file group accepts entries once the other members have confirmed that it is new. */
+    void startFileGroup() throws Exception {
+        RaftGroup group = RaftGroup.valueOf(cluster.id(), peers);
+        start(pluginBuilder().addGroup(GroupSettings.of(cluster.id(), member.files())), new BaseStateMachine(), group);
+        try (FileReplicationNode _ = cluster.startStandIn(peers.get(1), group);
+                FileReplicationNode _ = cluster.startStandIn(peers.get(2), group)) {
+            await().atMost(TIMEOUT).ignoreExceptions().until(() -> append(1, -1, null) == AppendResult.SUCCESS);
+        }
+    }
+
+    void startApplicationGroup(StateMachine machine, List<RaftPeer> members) throws Exception {
+        start(pluginBuilder(), machine, RaftGroup.valueOf(cluster.id(), members));
+    }
+
+    private FileReplicationPlugin.Builder pluginBuilder() throws IOException {
+        return member.pluginBuilder(member.prepareForPlugin(properties), parameters);
+    }
+
+    private void start(FileReplicationPlugin.Builder builder, StateMachine machine, RaftGroup group) throws Exception {
+        FileReplicationPlugin plugin = cluster.closeLater(builder.build());
+        server = cluster.start(member.ratisBuilder(properties, parameters, plugin.registry(_ -> machine))
+                .setGroup(group));
+        plugin.start(server);
+    }
+
+    RaftServer.Division division() throws IOException {
+        return server.getDivision(cluster.id());
+    }
+
+    /** Every entry of these tests is a configuration, which any state machine can apply. */
+    static LogEntryProto entry(long term, long index, List<RaftPeer> voters) {
+        return LogEntryProto.newBuilder()
+                .setTerm(term)
+                .setIndex(index)
+                .setConfigurationEntry(
+                        RaftConfigurationProto.newBuilder().addAllPeers(ProtoUtils.toRaftPeerProtos(voters)))
+                .build();
+    }
+
+    LogEntryProto entry(long term, long index) {
+        return entry(term, index, peers);
+    }
+
+    AppendResult append(long term, long commit, @Nullable LogEntryProto previous, LogEntryProto... entries)
+            throws Exception {
+        return replyTo(send(term, commit, previous, entries)).getResult();
+    }
+
+    /** Sends the entries that follow {@code previous} as the leader of this term, or a heartbeat. */
+    CompletableFuture<AppendEntriesReplyProto> send(
+            long term, long commit, @Nullable LogEntryProto previous, LogEntryProto... entries) {
+        AppendEntriesRequestProto.Builder request = AppendEntriesRequestProto.newBuilder()
+                .setServerRequest(fromLeader(term))
+                .setLeaderTerm(term)
+                .setLeaderCommit(commit)
+                .addAllEntries(List.of(entries));
+        if (previous != null) {
+            request.setPreviousLog(TermIndex.valueOf(previous).toProto());
+        }
+        return call(RaftServerProtocolServiceGrpc.newStub(channel)::appendEntries, request.build());
+    }
+
+    /** Sends the first chunk of a snapshot that ends with {@code last}, and the leader's current configuration. */
+    InstallSnapshotReplyProto sendSnapshot(long term, LogEntryProto last, LogEntryProto configuration)
+            throws Exception {
+        return replyTo(call(
+                RaftServerProtocolServiceGrpc.newStub(channel)::installSnapshot,
+                InstallSnapshotRequestProto.newBuilder()
+                        .setServerRequest(fromLeader(term))
+                        .setLeaderTerm(term)
+                        .setSnapshotChunk(SnapshotChunkProto.newBuilder()
+                                .setTermIndex(TermIndex.valueOf(last).toProto()))
+                        .setLastRaftConfigurationLogEntryProto(
+                                configuration.toBuilder().clearTerm())
+                        .build()));
+    }
+
+    /** Makes the server a candidate in the next term, as a leader does that hands over. */
+    void startElection(LogEntryProto last) throws IOException {
+        server.startLeaderElection(StartLeaderElectionRequestProto.newBuilder()
+                .setServerRequest(fromLeader(last.getTerm()))
+                .setLeaderLastEntry(TermIndex.valueOf(last).toProto())
+                .build());
+    }
+
+    /** Returns true if the server votes for a candidate whose log ends with {@code last}. */
+    boolean votesFor(long term, LogEntryProto last) throws IOException {
+        return server.requestVote(RequestVoteRequestProto.newBuilder()
+                        .setServerRequest(from("n2"))
+                        .setCandidateTerm(term)
+                        .setCandidateLastEntry(TermIndex.valueOf(last).toProto())
+                        .build())
+                .getServerReply()
+                .getSuccess();
+    }
+
+    RaftLog log() throws IOException {
+        return division().getRaftLog();
+    }
+
+    static <R> R replyTo(CompletableFuture<R> request) throws Exception {
+        return request.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+    }
+
+    /** A node knows no address of this leader, so it cannot request the leader's history. */
+    private RaftRpcRequestProto.Builder fromLeader(long term) {
+        return from("leader-" + term);
+    }
+
+    private RaftRpcRequestProto.Builder from(String sender) {
+        return RaftRpcRequestProto.newBuilder()
+                .setRequestorId(ByteString.copyFromUtf8(sender))
+                .setReplyId(member.id().toByteString())
+                .setRaftGroupId(ProtoUtils.toRaftGroupIdProtoBuilder(cluster.id()));
+    }
+
+    private static <Q, R> CompletableFuture<R> call(Function<StreamObserver<R>, StreamObserver<Q>> method, Q request) {
+        CompletableFuture<R> result = new CompletableFuture<>();
+        method.apply(new StreamObserver<>() {
+                    @Override
+                    public void onNext(R reply) {
+                        result.complete(reply);
+                    }
+
+                    @Override
+                    public void onError(Throwable failure) {
+                        result.completeExceptionally(failure);
+                    }
+
+                    @Override
+                    public void onCompleted() {}
+                })
+                .onNext(request);
+        return result;
+    }
+
+    @Override
+    public void close() throws IOException {
+        channel.shutdownNow();
+        cluster.close();
+    }
+}
