@@ -31,6 +31,14 @@ public interface ManifestListener {
     /** A change renewed a file or gave it other attributes, and left its content as it was. */
     default void attributesChanged(FileEntry entry) {}
 
+    /**
+     * A change gave these entries other attributes, and left their content as it was.
+     *
+     * @param before the entries as they were before
+     */
+    @Internal
+    default void relabeled(Lsn at, List<FileEntry> before) {}
+
     /** A change put these files again, and left their entries as they were. It may have brought back lost bytes. */
     @Internal
     default void putAgain(List<FileEntry> entries) {}

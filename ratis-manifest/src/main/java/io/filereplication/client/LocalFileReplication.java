@@ -518,9 +518,9 @@ public final class LocalFileReplication extends Writes {
         return store.deleted(prefix).filter(file -> !isPresent(file.entry()));
     }
 
-    /** Returns true if {@link #versions} has the file of this entry. Reads no list. */
-    public boolean isVersion(FileEntry entry) throws StorageException {
-        return !isPresent(entry) && store.isInTrash(entry);
+    /** Returns true if this node has the file of this entry at its path, or in {@link #versions}. Reads no list. */
+    public boolean canRestore(FileEntry entry) throws StorageException {
+        return isPresent(entry) ? store.isPublished(entry) : store.isInTrash(entry);
     }
 
     private boolean isPresent(FileEntry entry) {

@@ -13,14 +13,15 @@ import java.util.List;
 public record AppliedChange(long index, long earliestMillis, long atMillis, List<Removal> removals) {
     static final long CLOCK_STEP = -1;
 
-    /** Why an entry has lost its path. */
+    /** Why an entry has left the manifest. */
     public enum Cause {
         DELETED,
         REPLACED,
-        MOVED
+        /** The file got another path or other attributes, so its bytes have not gone to the trash. */
+        RELABELED
     }
 
-    /** An entry that the change has removed. A stored entry has no attributes. */
+    /** An entry that the change has removed. The entries that release 2.0.0 has stored have no attributes. */
     public record Removal(FileEntry entry, Cause cause) {}
 
     /** Returns true if this node cannot tell on which side of {@code time} the change lies. */

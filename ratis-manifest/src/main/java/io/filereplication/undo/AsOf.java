@@ -7,7 +7,7 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Turns a time into a log index, and selects the removals of the entries that were registered at that index. Gets the
+ * Turns a time into a log index, and selects the removals of the contents that were registered at that index. Gets the
  * changes in log order. Used once.
  */
 final class AsOf {
@@ -41,7 +41,7 @@ final class AsOf {
             doubt = change.index() == AppliedChange.CLOCK_STEP
                     ? "its clock has stepped between " + span
                     : "it was not current between " + span;
-        } else if (at.isBefore(time)) {
+        } else if (at.isBefore(time) || change.index() == index) { // a log entry can have several records
             index = Math.max(index, change.index());
         } else {
             for (Removal removal : change.removals()) {

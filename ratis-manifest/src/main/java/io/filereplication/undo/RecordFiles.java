@@ -1,6 +1,5 @@
 package io.filereplication.undo;
 
-import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
@@ -24,17 +23,24 @@ import org.jspecify.annotations.Nullable;
  * The first block of a file has no changes, and repeats the position at which the previous file ends.
  *
  * <pre>
- *   a block     version (1 byte), the position after the block, changes
+ *   a block     version (1 byte), the position after the block, the mark, changes
  *   a position  history (16), log index (8), the last time at which the node was current (8), time (8)
  *   a change    log index (8), earliest time (8), time (8), count (4), then for each removal: cause (1), entry
+ *   the mark    a change with the index -2, the times 0, and no removals
  * </pre>
+ *
+ * <p>The blocks of release 2.0.0 have no mark, no attributes, and no changes of attributes. That release finds nothing
+ * to restore in a mark, and takes a change of attributes for a move, so it can use the records after a rollback.
  *
  * <p>Not thread-safe.
  */
 final class RecordFiles {
     private static final int VERSION = 1;
-    private static final List<Cause> CAUSES = List.of(Cause.DELETED, Cause.REPLACED, Cause.MOVED);
-    private static final int FIRST_BLOCK_BYTES = RecordCodec.FRAME_BYTES + 1 + 5 * Long.BYTES;
+    private static final List<Cause> CAUSES = List.of(Cause.DELETED, Cause.REPLACED, Cause.RELABELED);
+    private static final AppliedChange MARK = new AppliedChange(-2, 0, 0, List.of());
+
+    private static final int MIN_BLOCK_BYTES = RecordCodec.FRAME_BYTES + 1 + 5 * Long.BYTES;
+    private static final int FIRST_BLOCK_BYTES = MIN_BLOCK_BYTES + 3 * Long.BYTES + Integer.BYTES;
     /** A file has about this part of the records' time and size, because records expire one file at a time. */
     private static final int PARTS = 16;
 
@@ -197,8 +203,13 @@ final class RecordFiles {
             return parts.firstEntry().getValue().start;
         }
 
-        /** Throws if a block is damaged or missing. */
-        void forEach(Visitor visitor) throws StorageException, IOException {
+        /**
+         * Throws if a block is damaged or missing.
+         *
+         * @return the last time of the records that lack attributes, or {@link Long#MIN_VALUE}
+         */
+        long forEach(Visitor visitor) throws StorageException, IOException {
+            long unmarkedMillis = Long.MIN_VALUE;
             RecordCodec.Origins origins = new RecordCodec.Origins();
             for (Map.Entry<Long, Disk.Reader> file : readers.entrySet()) {
                 Map.Entry<Long, Part> next = parts.higherEntry(file.getKey());
@@ -209,8 +220,8 @@ final class RecordFiles {
                     if (block == null) {
                         throw damaged(file.getKey());
                     }
-                    while (block.changes.hasRemaining()) {
-                        visitor.accept(decode(block.changes, origins));
+                    if (!visit(block, origins, visitor)) {
+                        unmarkedMillis = Math.max(unmarkedMillis, block.end.millis);
                     }
                     offset += block.bytes;
                     reached = block.end;
@@ -219,6 +230,21 @@ final class RecordFiles {
                     throw damaged(file.getKey());
                 }
             }
+            return unmarkedMillis;
+        }
+
+        /** Returns true if the block has the mark. */
+        private static boolean visit(Block block, RecordCodec.Origins origins, Visitor visitor) throws IOException {
+            boolean isMarked = false;
+            while (block.changes.hasRemaining()) {
+                AppliedChange change = decode(block.changes, origins);
+                if (change.equals(MARK)) {
+                    isMarked = true;
+                } else {
+                    visitor.accept(change);
+                }
+            }
+            return isMarked;
         }
 
         @Override
@@ -255,15 +281,18 @@ final class RecordFiles {
         out.number(VERSION, 1);
         numbers(out, after.history.getMostSignificantBits(), after.history.getLeastSignificantBits());
         numbers(out, after.index, after.currentMillis, after.millis);
-        for (AppliedChange change : changes) {
-            numbers(out, change.index(), change.earliestMillis(), change.atMillis());
-            out.number(change.removals().size(), Integer.BYTES);
-            for (Removal removal : change.removals()) {
-                out.number(CAUSES.indexOf(removal.cause()), 1);
-                out.entry(removal.entry(), Attributes.NONE);
-            }
-        }
+        encode(MARK, out);
+        changes.forEach(change -> encode(change, out));
         return RecordCodec.frame(out.toByteArray());
+    }
+
+    private static void encode(AppliedChange change, RecordCodec.Output out) {
+        numbers(out, change.index(), change.earliestMillis(), change.atMillis());
+        out.number(change.removals().size(), Integer.BYTES);
+        for (Removal removal : change.removals()) {
+            out.number(CAUSES.indexOf(removal.cause()), 1);
+            out.entry(removal.entry());
+        }
     }
 
     private static void numbers(RecordCodec.Output out, long... values) {
@@ -276,7 +305,7 @@ final class RecordFiles {
     private static @Nullable Block block(Disk.Reader in, long offset) throws StorageException {
         ByteBuffer frame = ByteBuffer.allocate(RecordCodec.FRAME_BYTES);
         long bytes = RecordCodec.fill(in, frame, offset) ? RecordCodec.FRAME_BYTES + (long) frame.getInt(0) : 0;
-        if (bytes < FIRST_BLOCK_BYTES || offset + bytes > in.stamp().sizeBytes()) {
+        if (bytes < MIN_BLOCK_BYTES || offset + bytes > in.stamp().sizeBytes()) {
             return null;
         }
         ByteBuffer payload = ByteBuffer.allocate(frame.getInt(0));

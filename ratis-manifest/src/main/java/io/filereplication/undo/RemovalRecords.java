@@ -23,17 +23,21 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Records each change that this node applies, with its time and the entries that it removes.
+ * Records each change that this node applies, with its time and the entries that it removes. A change of attributes
+ * removes the entry with the old ones.
  *
  * <p>The apply thread queues the changes, and a worker appends them to {@link RecordFiles}. They are fsynced only
  * before a snapshot, because a start replays the log after the snapshot, and so fills in the records that a crash has
@@ -45,6 +49,8 @@ import org.slf4j.LoggerFactory;
 public final class RemovalRecords implements ManifestListener, AutoCloseable {
     /** A node counts as current for this time after a poll whose commit index it has applied. */
     private static final long MAX_LAG_MILLIS = 3_000;
+    /** A longer time between two polls is a gap, in which the process may have been suspended. */
+    private static final long MAX_POLL_GAP_MILLIS = 2_000;
     /** If the clock drifts this far from the monotonic one, it has been set, or the machine was suspended. */
     private static final long MIN_STEP_MILLIS = 1_000;
 
@@ -55,7 +61,7 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
     private static final long MAX_QUEUED =
             Math.max(100_000, Runtime.getRuntime().maxMemory() >> 12);
 
-    /** A file counts at least 4 KiB in the trash, so this part of the trash's size outlasts its files. */
+    /** A file counts at least 4 KiB in the trash, so this part of its size outlasts files with few attributes. */
     private static final int TRASH_PART = 16;
 
     private static final long MIN_BYTES = 1 << 20;
@@ -76,6 +82,9 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
     private @Nullable Position storedStart;
 
     private volatile boolean isClosed;
+
+    /** Completes when the node has caught up after the last gap. Null until that begins. Only {@link #poll} uses it. */
+    private @Nullable Future<?> catchUp = CompletableFuture.completedFuture(null);
 
     // Guarded by this object.
     private final Deque<Queued> queue = new ArrayDeque<>();
@@ -104,7 +113,16 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
         void accept(Removal removal, Instant at) throws IOException;
     }
 
-    private record Poll(long committedIndex, long heardMillis, long atMillis, boolean hasLeader) {}
+    /**
+     * The result of {@link #forEachAsOf}.
+     *
+     * @param doubt the reason why this node cannot tell the entries, which voids those that the visitor has got
+     * @param hasAttributes false if release 2.0.0 has written records since that time, so that only contents are known
+     */
+    public record Selection(Optional<String> doubt, boolean hasAttributes) {}
+
+    /** {@code isInformed} is false if the group may have committed much more than this node knows. */
+    private record Poll(long committedIndex, long heardMillis, long atMillis, boolean isInformed) {}
 
     /** A change as the apply thread has passed it, so that the worker can look for the moves. */
     private record Queued(
@@ -113,9 +131,10 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
             long atMillis,
             List<FileEntry> puts,
             List<FileEntry> deletes,
-            List<FileEntry> overwritten) {
+            List<FileEntry> overwritten,
+            List<FileEntry> relabeled) {
         int records() {
-            return 1 + puts.size() + deletes.size() + overwritten.size();
+            return 1 + puts.size() + deletes.size() + overwritten.size() + relabeled.size();
         }
 
         AppliedChange toRecord() {
@@ -125,8 +144,9 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
             List<Removal> removals = new ArrayList<>(old.size());
             for (FileEntry entry : old) {
                 Cause cause = removals.size() < deletes.size() ? Cause.DELETED : Cause.REPLACED;
-                removals.add(new Removal(entry, isMoved.test(entry) ? Cause.MOVED : cause));
+                removals.add(new Removal(entry, isMoved.test(entry) ? Cause.RELABELED : cause));
             }
+            relabeled.forEach(entry -> removals.add(new Removal(entry, Cause.RELABELED)));
             return new AppliedChange(index, earliestMillis, atMillis, removals);
         }
     }
@@ -197,8 +217,22 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
     }
 
     @Override
-    public synchronized void changed(
-            Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
+    public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
+        boolean removes = !deletes.isEmpty() || !overwritten.isEmpty();
+        record(at, removes ? puts : List.of(), deletes, overwritten, List.of());
+    }
+
+    @Override
+    public void relabeled(Lsn at, List<FileEntry> before) {
+        record(at, List.of(), List.of(), List.of(), before);
+    }
+
+    private synchronized void record(
+            Lsn at,
+            List<FileEntry> puts,
+            List<FileEntry> deletes,
+            List<FileEntry> overwritten,
+            List<FileEntry> relabeled) {
         lastChangeIndex = at.index();
         if (start == null || at.index() <= start.index()) {
             return;
@@ -207,8 +241,7 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
         if (now <= promptUntilMillis) {
             currentMillis = now;
         }
-        boolean removes = !deletes.isEmpty() || !overwritten.isEmpty();
-        enqueue(new Queued(at.index(), currentMillis, now, removes ? puts : List.of(), deletes, overwritten));
+        enqueue(new Queued(at.index(), currentMillis, now, puts, deletes, overwritten, relabeled));
     }
 
     /** {@link #skipped} has handled the snapshot. */
@@ -253,7 +286,7 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
             // The step may have come at any time since the last reading.
             long earlier = Math.min(lastMillis, millis - elapsed);
             long later = Math.max(lastMillis + elapsed, millis);
-            enqueue(new Queued(AppliedChange.CLOCK_STEP, earlier, later, List.of(), List.of(), List.of()));
+            enqueue(new Queued(AppliedChange.CLOCK_STEP, earlier, later, List.of(), List.of(), List.of(), List.of()));
         }
         lastMillis = millis;
         lastNanos = nanos;
@@ -273,18 +306,35 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
     }
 
     /**
-     * Call this once a second. Never blocks.
+     * Call this once a second, on one thread at a time. Never blocks.
+     *
+     * <p>After a gap, the first three arguments can be outdated: a suspended leader still believes that it leads, and a
+     * follower reads old heartbeats. So no poll counts until {@code barrier} has confirmed this node.
      *
      * @param committedIndex the highest commit index that this node knows
      * @param silence the time since this node has heard of a leader
      * @param hasLeader false if that time is longer than the pauses between heartbeats
+     * @param barrier completes when this node has applied everything that was committed before the call. Must not block
      */
-    public synchronized void poll(long committedIndex, Duration silence, boolean hasLeader) {
+    public void poll(long committedIndex, Duration silence, boolean hasLeader, Supplier<Future<?>> barrier) {
+        Future.State state = catchUp == null ? Future.State.CANCELLED : catchUp.state();
+        boolean isAfterGap = notePoll(committedIndex, silence, hasLeader && state == Future.State.SUCCESS);
+        if (isAfterGap || state == Future.State.CANCELLED || state == Future.State.FAILED) {
+            catchUp = hasLeader && isEnabled.getAsBoolean() ? barrier.get() : null;
+        }
+    }
+
+    /** Returns true if this poll follows a gap. */
+    private synchronized boolean notePoll(long committedIndex, Duration silence, boolean isInformed) {
         long now = now();
         Poll previous = lastPoll;
-        lastPoll = new Poll(committedIndex, now - silence.toMillis(), now, hasLeader);
+        boolean isAfterGap = isOpened && now - previous.atMillis > MAX_POLL_GAP_MILLIS;
+        lastPoll = new Poll(committedIndex, now - silence.toMillis(), now, isInformed && !isAfterGap);
         // A busy node is always a few entries behind, so it gets the time between two polls for them.
-        if (isOpened && previous.hasLeader && hasLeader && manifest.appliedIndex() >= previous.committedIndex) {
+        if (isOpened
+                && previous.isInformed
+                && lastPoll.isInformed
+                && manifest.appliedIndex() >= previous.committedIndex) {
             caughtUpWith(previous, now);
         } else {
             promptUntilMillis = Long.MIN_VALUE;
@@ -292,6 +342,7 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
         if (++polls % POLLS_PER_EXPIRY == 0 || !queue.isEmpty()) {
             writeSoon();
         }
+        return isAfterGap;
     }
 
     private void caughtUpWith(Poll poll, long now) {
@@ -430,7 +481,7 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
 
     /** Passes on all recorded removals. */
     public void forEach(Visitor visitor) throws StorageException, IOException {
-        read(start -> {}, change -> {
+        long _ = read(_ -> {}, change -> {
             for (Removal removal : change.removals()) {
                 visitor.accept(removal, Instant.ofEpochMilli(change.atMillis()));
             }
@@ -438,20 +489,25 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
     }
 
     /**
-     * Passes on each entry that was registered just before {@code time}, and removed since. So a path has at most one.
+     * Passes on the removals of the contents that were registered just before {@code time}. The first removal of a path
+     * has its entry of that time, and the others differ only in their attributes and creation times.
      *
      * @param until a time with which the caller compares the removals, so that it must not be in doubt either
-     * @return the reason why this node cannot tell these entries, which voids those that the visitor has got
      */
-    public Optional<String> forEachAsOf(Instant time, @Nullable Instant until, Visitor visitor)
+    public Selection forEachAsOf(Instant time, @Nullable Instant until, Visitor visitor)
             throws StorageException, IOException {
         AsOf selection = new AsOf(time, until, visitor);
-        read(selection::begin, selection::accept);
-        return selection.doubt();
+        long withoutAttributesMillis = read(selection::begin, selection::accept);
+        return new Selection(selection.doubt(), time.toEpochMilli() > withoutAttributesMillis);
     }
 
-    /** Calls neither argument if there are no records. Writes nothing, so it also works on a full disk. */
-    private void read(Consumer<Position> beginning, RecordFiles.Visitor visitor) throws StorageException, IOException {
+    /**
+     * Calls neither argument if there are no records. Writes nothing, so it also works on a full disk.
+     *
+     * @return the last time of the records that lack attributes
+     */
+    private long read(Consumer<Position> beginning, RecordFiles.Visitor visitor) throws StorageException, IOException {
+        long withoutAttributesMillis = Long.MIN_VALUE;
         Position series;
         List<Queued> queued;
         RecordFiles.Reading stored;
@@ -464,7 +520,7 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
                     queued = List.copyOf(queue);
                 }
                 if (series == null) {
-                    return;
+                    return withoutAttributesMillis;
                 }
                 stored = series.equals(storedStart) ? files.read() : null;
             } finally {
@@ -473,7 +529,7 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
             try (stored) {
                 beginning.accept(stored == null ? series : stored.start());
                 if (stored != null) {
-                    stored.forEach(visitor);
+                    withoutAttributesMillis = stored.forEach(visitor);
                 }
             }
         } catch (StorageException e) {
@@ -485,5 +541,6 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
         for (Queued change : queued) {
             visitor.accept(change.toRecord());
         }
+        return withoutAttributesMillis;
     }
 }

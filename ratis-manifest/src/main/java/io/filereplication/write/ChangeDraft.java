@@ -11,6 +11,7 @@ import io.filereplication.log.MemoryShortages;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Outcome;
+import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -49,6 +50,9 @@ public abstract class ChangeDraft implements FileChange {
 
     /** The paths whose puts do not {@linkplain Change.Put#renews renew} a file with the same bytes. */
     private final Set<FilePath> unrenewed = new HashSet<>();
+
+    /** The paths that get earlier attributes back, and so do not {@linkplain S3Files#keep keep} their S3 metadata. */
+    private final Set<FilePath> relabeled = new HashSet<>();
 
     /** The entries that are copied, moved or restored, by their targets. */
     private final Map<FilePath, FileEntry> sources = new HashMap<>();
@@ -206,6 +210,14 @@ public abstract class ChangeDraft implements FileChange {
         older.add(target);
     }
 
+    /** Gives a registered file the attributes that it had earlier. It keeps its content and its age. */
+    public void restoreAttributes(FileEntry present, Attributes attributes)
+            throws IOException, StorageException, InterruptedException {
+        copy(present, present.path(), attributes);
+        recordCopy(present, present.path(), present.createdAt(), attributes);
+        relabeled.add(present.path());
+    }
+
     /** Lets the file at {@code path} keep its age if this change puts the same bytes there. */
     public void skipRenewal(FilePath path) {
         unrenewed.add(path);
@@ -318,7 +330,7 @@ public abstract class ChangeDraft implements FileChange {
     /** Applies the rules of {@link S3Files} to the attributes. */
     private Change.Put toPut(FilePath path, Put put, @Nullable FileEntry present, boolean isServed, Instant now) {
         Attributes attributes = S3Files.withOwnETag(put.attributes(), put.sha256(), sources.get(path), present);
-        if (present != null && present.hasContent(put.sha256(), put.sizeBytes())) {
+        if (present != null && present.hasContent(put.sha256(), put.sizeBytes()) && !relabeled.contains(path)) {
             attributes = S3Files.keep(present, attributes);
         } else if (isServed) {
             attributes = S3Files.dated(path, put.createdAt(), attributes, present, older.contains(path) ? now : null);

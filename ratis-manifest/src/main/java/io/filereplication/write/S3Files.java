@@ -56,14 +56,16 @@ public final class S3Files {
      */
     public static boolean hasAttributes(FileEntry present, Attributes given) {
         Attributes registered = present.attributes();
-        if (registered.equals(given)) {
-            return true;
-        }
-        Map<String, String> after = merged(registered, given);
-        Map<String, String> before = new HashMap<>(registered.asMap());
-        after.remove(TIME);
-        before.remove(TIME);
-        return after.equals(before);
+        return registered.equals(given) || areEqualExceptTime(registered.asMap(), merged(registered, given));
+    }
+
+    /** Compares two sets of attributes without the time of an object, which never goes back. */
+    public static boolean areEqualExceptTime(Map<String, String> first, Map<String, String> second) {
+        Map<String, String> left = new HashMap<>(first);
+        Map<String, String> right = new HashMap<>(second);
+        left.remove(TIME);
+        right.remove(TIME);
+        return left.equals(right);
     }
 
     /**
@@ -138,7 +140,7 @@ public final class S3Files {
      * Returns attributes with which the object's Last-Modified does not go back, because a cache would then keep the
      * old content. The time is an attribute, because a second time in each entry would need a new log format.
      *
-     * @param present the entry with other content that the put replaces
+     * @param present the entry that the put replaces
      * @param arrival the time of a move or a restore. Such a file is older than files that its path may have had before
      */
     static Attributes dated(

@@ -7,9 +7,12 @@ import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.GroupId;
+import io.filereplication.Lsn;
+import io.filereplication.ManifestListener;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
@@ -21,6 +24,7 @@ import io.filereplication.time.ManualScheduler;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
@@ -34,6 +38,7 @@ import java.util.Optional;
 import java.util.Random;
 import java.util.UUID;
 import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
@@ -58,6 +63,12 @@ class RemovalRecordsTest {
         boolean isSnapshotOnApplyThread;
         boolean isUp;
         boolean isConnected = true;
+        /** The process does nothing. */
+        boolean isSuspended;
+        /** After a suspension, the member believes that it has a leader until it is connected again. */
+        boolean isMisled;
+
+        final List<CompletableFuture<Void>> barriers = new ArrayList<>();
         long trueMillis;
         long clockOffset;
         long heardMillis;
@@ -137,6 +148,33 @@ class RemovalRecordsTest {
             for (long index = manifest.appliedIndex() + 1; isUp && isConnected && index < log.size(); index++) {
                 var _ = manifest.apply(index, log.get((int) index));
             }
+            if (isConnected) {
+                isMisled = false;
+                barriers.forEach(barrier -> barrier.complete(null));
+                barriers.clear();
+            }
+        }
+
+        CompletableFuture<Void> barrier() {
+            CompletableFuture<Void> barrier = new CompletableFuture<>();
+            barriers.add(barrier);
+            catchUp();
+            return barrier;
+        }
+
+        void suspend() {
+            isSuspended = true;
+            isConnected = false;
+        }
+
+        void resume() {
+            isSuspended = false;
+            isMisled = true;
+        }
+
+        void connect() {
+            isConnected = true;
+            catchUp();
         }
 
         private void append(ByteString entry) {
@@ -163,12 +201,21 @@ class RemovalRecordsTest {
         }
 
         Change.Put putOf(String path, String text) {
+            return putOf(path, text, Attributes.NONE);
+        }
+
+        Change.Put putOf(String path, String text, Attributes attributes) {
             Sha256 sha256 = Sha256.of(Sha256.newDigest().digest(text.getBytes(StandardCharsets.UTF_8)));
-            return new Change.Put(FilePath.of(path), sha256, 1, clock(), Attributes.NONE, null, true);
+            return new Change.Put(FilePath.of(path), sha256, 1, clock(), attributes, null, true);
         }
 
         void put(String path, String text) {
             commit(List.of(change(List.of(), putOf(path, text))), 0);
+            pass(1);
+        }
+
+        void put(String path, String text, String version) {
+            commit(List.of(change(List.of(), putOf(path, text, version(version)))), 0);
             pass(1);
         }
 
@@ -178,10 +225,13 @@ class RemovalRecordsTest {
                 left -= step;
                 trueMillis += step;
                 scheduler.skip(Duration.ofMillis(step));
-                heardMillis = isConnected ? trueMillis : heardMillis;
+                heardMillis = isConnected || isMisled ? trueMillis : heardMillis;
+                if (isSuspended) {
+                    continue;
+                }
                 if (isUp && trueMillis % 1_000 == 0) {
                     Duration silence = Duration.ofMillis(trueMillis - heardMillis);
-                    records.poll(manifest.appliedIndex(), silence, silence.toMillis() <= 1_000);
+                    records.poll(manifest.appliedIndex(), silence, silence.toMillis() <= 1_000, this::barrier);
                 }
                 if (isUp) {
                     scheduler.fireTimers();
@@ -198,10 +248,17 @@ class RemovalRecordsTest {
             return time;
         }
 
+        /** {@code found} gets the first record of each path. */
         Optional<String> asOf(Instant time, @Nullable Instant until, Map<FilePath, FileEntry> found) throws Exception {
-            return records.forEachAsOf(time, until, (removal, at) -> {
-                assertThat(found.put(removal.entry().path(), removal.entry())).isNull();
-            });
+            return records.forEachAsOf(time, until, (removal, _) -> {
+                        FileEntry first = found.computeIfAbsent(removal.entry().path(), _ -> removal.entry());
+                        assertThat(removal.entry().version()).isEqualTo(first.version());
+                    })
+                    .doubt();
+        }
+
+        boolean hasAttributes(Instant time) throws Exception {
+            return records.forEachAsOf(time, null, (_, _) -> {}).hasAttributes();
         }
 
         Optional<String> doubt(Instant time) throws Exception {
@@ -221,6 +278,10 @@ class RemovalRecordsTest {
             }
             return bytes;
         }
+    }
+
+    private static Attributes version(String version) {
+        return Attributes.of(Map.of("version", version));
     }
 
     private static byte[] snapshotOf(Manifest manifest) throws IOException {
@@ -277,6 +338,8 @@ class RemovalRecordsTest {
                 world.pass(random.nextInt(1_500));
             } else if (!world.isUp) {
                 world.start();
+            } else if (world.isSuspended) {
+                resume();
             } else if (!world.isConnected) {
                 reconnect();
             } else if (choice < 90) {
@@ -290,7 +353,7 @@ class RemovalRecordsTest {
             return "p" + random.nextInt(4);
         }
 
-        /** There are few contents, so many puts are renewals, and contents return to their paths. */
+        /** There are few contents and attributes, so many puts are renewals, and both return to their paths. */
         private void write() {
             List<Change> changes = new ArrayList<>();
             for (int left = 1 + random.nextInt(2); left > 0; left--) {
@@ -302,7 +365,8 @@ class RemovalRecordsTest {
                 } else if (kind == 1 && source != null && !source.path().value().equals(path)) {
                     changes.add(world.change(List.of(source.path().value()), again(source, FilePath.of(path))));
                 } else {
-                    changes.add(world.change(List.of(), world.putOf(path, "c" + random.nextInt(3))));
+                    changes.add(world.change(
+                            List.of(), world.putOf(path, "c" + random.nextInt(3), version("v" + random.nextInt(2)))));
                 }
             }
             List<FileEntry> before = world.leader.list("").entries();
@@ -310,7 +374,8 @@ class RemovalRecordsTest {
             if (world.isUp && world.isConnected && random.nextBoolean()) {
                 boolean hasChanged = world.leader.list("").entries().stream()
                         .anyMatch(now -> before.stream()
-                                .noneMatch(old -> old.contentLsn().equals(now.contentLsn())));
+                                .noneMatch(old -> old.contentLsn().equals(now.contentLsn())
+                                        && old.attributes().equals(now.attributes())));
                 long at = world.trueMillis;
                 world.pass(100);
                 writtenAt = hasChanged ? at : writtenAt;
@@ -318,7 +383,7 @@ class RemovalRecordsTest {
         }
 
         private static Change.Put again(FileEntry entry, FilePath path) {
-            return new Change.Put(path, entry.sha256(), 1, entry.createdAt(), Attributes.NONE, null);
+            return new Change.Put(path, entry.sha256(), 1, entry.createdAt(), entry.attributes(), null);
         }
 
         private void forgetAfter(long trueMillis) {
@@ -326,7 +391,7 @@ class RemovalRecordsTest {
         }
 
         private void disturb() throws IOException {
-            switch (random.nextInt(7)) {
+            switch (random.nextInt(8)) {
                 case 0, 1 -> {
                     world.stop();
                     durableAt = writtenAt = world.trueMillis;
@@ -349,8 +414,20 @@ class RemovalRecordsTest {
                     world.takeSnapshot();
                     durableAt = writtenAt = world.trueMillis;
                 }
+                case 6 -> {
+                    world.suspend();
+                    cutOffAt = world.trueMillis;
+                    forgetAfter(cutOffAt - 2_000);
+                }
                 default -> stepClock();
             }
+        }
+
+        /** A shorter suspension is within the lag that a current member may have. */
+        private void resume() {
+            world.pass(Math.max(0, cutOffAt + 2_100 - world.trueMillis));
+            world.resume();
+            world.pass(random.nextInt(3_000));
         }
 
         private void stepClock() throws IOException {
@@ -401,7 +478,9 @@ class RemovalRecordsTest {
             for (FileEntry file : moment.files) {
                 assertThat(world.leader.get(file.path()))
                         .as("%s", file)
-                        .matches(now -> now != null && now.hasContentOf(file));
+                        .matches(now -> now != null
+                                && now.hasContentOf(file)
+                                && now.attributes().equals(file.attributes()));
             }
         }
     }
@@ -435,7 +514,7 @@ class RemovalRecordsTest {
         world.commit(List.of(world.change(List.of("b"))), 0);
         world.start();
 
-        assertThat(world.removals()).containsExactly("a REPLACED", "a MOVED", "b DELETED");
+        assertThat(world.removals()).containsExactly("a REPLACED", "a RELABELED", "b DELETED");
         assertThat(world.doubt(time)).isEmpty();
     }
 
@@ -463,12 +542,70 @@ class RemovalRecordsTest {
         world.put("a", "2");
         Instant time = world.moment();
         for (int poll = 0; poll < 2; poll++) {
-            world.records.poll(world.leader.appliedIndex(), Duration.ZERO, true);
+            world.records.poll(world.leader.appliedIndex(), Duration.ZERO, true, world::barrier);
         }
         world.isConnected = true;
         world.catchUp();
 
         assertThat(world.doubt(time)).get().asString().contains("not current");
+    }
+
+    @Test
+    void aSuspendedLeaderIsNotCurrentUntilItHasAppliedWhatItMissed() throws Exception {
+        world.put("a", "1");
+        world.suspend();
+        world.pass(5_000);
+        world.put("a", "2");
+        Instant suspended = world.moment();
+        world.resume();
+        world.pass(3_000);
+        assertThat(world.barriers).hasSize(1);
+        world.barriers.removeFirst().completeExceptionally(new IOException("no quorum"));
+        world.pass(3_000);
+        world.connect();
+        world.pass(2_000);
+        Instant later = world.moment();
+        world.put("a", "3");
+
+        assertThat(world.doubt(suspended)).get().asString().contains("not current");
+        assertThat(world.doubt(later)).isEmpty();
+    }
+
+    @Test
+    void onlyARenewalWithOtherAttributesIsRecorded() throws Exception {
+        world.put("a", "1", "v1");
+        world.pass(100);
+        long bytes = world.storedBytes();
+        world.put("a", "1", "v1");
+        world.pass(100);
+        assertThat(world.storedBytes()).isEqualTo(bytes);
+
+        world.put("a", "1", "v2");
+        assertThat(world.removals()).containsExactly("a RELABELED");
+    }
+
+    @Test
+    void noTimeLiesBetweenTheRecordsOfOneChange() throws Exception {
+        world.put("pointer", "", "v1");
+        world.put("v1", "1");
+        Instant time = world.clock().plusMillis(1);
+        world.manifest.addListener(new ManifestListener() {
+            @Override
+            public void relabeled(Lsn at, List<FileEntry> before) {
+                world.clockOffset += 2;
+            }
+
+            @Override
+            public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {}
+
+            @Override
+            public void replaced() {}
+        });
+        world.commit(List.of(world.change(List.of("v1"), world.putOf("pointer", "", version("v2")))), 0);
+
+        Map<FilePath, FileEntry> found = new HashMap<>();
+        assertThat(world.asOf(time, null, found)).isEmpty();
+        assertThat(found).isEmpty();
     }
 
     @Test
@@ -619,19 +756,62 @@ class RemovalRecordsTest {
     }
 
     @Test
-    void theStoredFormatStays() {
+    void theRecordsOfRelease2TellContentsButNoAttributes() throws Exception {
         world.put("a", "1");
+        Instant old = world.clock();
+        world.put("a", "2");
+        world.stop();
+        try (Disk.Writer out = world.disk.write(Names.REMOVALS + "/1")) {
+            out.truncate(0);
+            out.write(
+                    ByteBuffer.wrap(HexFormat.of()
+                            .parseHex(
+                                    "0000002943abea5d010000000000000001000000000000000100000000000000010000019ca9450a00000001"
+                                            + "9ca9450a00000000454ffc126e010000000000000001000000000000000100000000000000020000019ca945"
+                                            + "0a0a0000019ca9450a0b00000000000000020000019ca9450a0a0000019ca9450a0a00000000000000897cf9"
+                                            + "f4da010000000000000001000000000000000100000000000000030000019ca9450a0b0000019ca9450a0c00"
+                                            + "000000000000030000019ca9450a0b0000019ca9450a0b00000001010001616b86b273ff34fce19d6b804eff"
+                                            + "5a3f5747ada4eaa22f1d49c01e52ddb7875b4b00000000000000010000000000000002000000000000019ca9"
+                                            + "450a0a026e310000000029d79dad97010000000000000001000000000000000100000000000000030000019c"
+                                            + "a9450a0c0000019ca9450a0c")),
+                    0);
+        }
+        world.start();
+        Instant upgraded = world.moment();
+        world.put("a", "2", "v2");
+        world.pass(100);
+
+        Map<FilePath, FileEntry> found = new HashMap<>();
+        assertThat(world.asOf(old, null, found)).isEmpty();
+        assertThat(found.values())
+                .extracting(FileEntry::sha256)
+                .containsExactly(world.putOf("a", "1").sha256());
+        assertThat(world.hasAttributes(old)).isFalse();
+        assertThat(world.hasAttributes(upgraded)).isTrue();
+    }
+
+    @Test
+    void theStoredFormatStays() {
+        world.put("a", "1", "v1");
+        world.put("a", "1", "v2");
         world.put("a", "2");
         world.stop();
 
         assertThat(HexFormat.of().formatHex(world.disk.bytes(Names.REMOVALS + "/1")))
-                .isEqualTo("0000002943abea5d010000000000000001000000000000000100000000000000010000019ca9450a00000001"
-                        + "9ca9450a00000000454ffc126e010000000000000001000000000000000100000000000000020000019ca945"
-                        + "0a0a0000019ca9450a0b00000000000000020000019ca9450a0a0000019ca9450a0a00000000000000897cf9"
-                        + "f4da010000000000000001000000000000000100000000000000030000019ca9450a0b0000019ca9450a0c00"
-                        + "000000000000030000019ca9450a0b0000019ca9450a0b00000001010001616b86b273ff34fce19d6b804eff"
-                        + "5a3f5747ada4eaa22f1d49c01e52ddb7875b4b00000000000000010000000000000002000000000000019ca9"
-                        + "450a0a026e310000000029d79dad97010000000000000001000000000000000100000000000000030000019c"
-                        + "a9450a0c0000019ca9450a0c");
+                .isEqualTo("00000045b6d68614010000000000000001000000000000000100000000000000010000019ca9450a00000001"
+                        + "9ca9450a00fffffffffffffffe000000000000000000000000000000000000000000000061942abfee010000"
+                        + "000000000001000000000000000100000000000000020000019ca9450a0a0000019ca9450a0bffffffffffff"
+                        + "fffe000000000000000000000000000000000000000000000000000000020000019ca9450a0a0000019ca945"
+                        + "0a0a00000000000000b1bb7cd770010000000000000001000000000000000100000000000000030000019ca9"
+                        + "450a0b0000019ca9450a0cfffffffffffffffe00000000000000000000000000000000000000000000000000"
+                        + "0000030000019ca9450a0b0000019ca9450a0b00000001020001616b86b273ff34fce19d6b804eff5a3f5747"
+                        + "ada4eaa22f1d49c01e52ddb7875b4b00000000000000010000000000000002000000000000019ca9450a0a02"
+                        + "6e31010776657273696f6e00027631000000b12d9a929a010000000000000001000000000000000100000000"
+                        + "000000040000019ca9450a0c0000019ca9450a0dfffffffffffffffe00000000000000000000000000000000"
+                        + "0000000000000000000000040000019ca9450a0c0000019ca9450a0c00000001010001616b86b273ff34fce1"
+                        + "9d6b804eff5a3f5747ada4eaa22f1d49c01e52ddb7875b4b0000000000000001000000000000000200000000"
+                        + "0000019ca9450a0b026e31010776657273696f6e0002763200000045085bc233010000000000000001000000"
+                        + "000000000100000000000000040000019ca9450a0d0000019ca9450a0dfffffffffffffffe00000000000000"
+                        + "00000000000000000000000000");
     }
 }

@@ -362,8 +362,9 @@ class StoredDataTest {
     }
 
     private void restoreAsOf(Instant time) {
-        on("n1", "restore", List.of("--replace", "--as-of", time.toString(), "replaced.txt", "deleted.txt"))
-                .succeeds();
+        List<String> arguments = List.of("--replace", "--as-of", time.toString(), "replaced.txt", "deleted.txt");
+        assertThat(on("n1", "restore", arguments).succeeds().err())
+                .containsOnlyOnce("cannot undo changes of attributes");
     }
 
     /** A node would hide checksums that it cannot read, because it writes them again when it hashes the file. */

@@ -86,11 +86,6 @@ public final class RecordCodec {
         }
 
         public void entry(FileEntry entry) {
-            entry(entry, entry.attributes());
-        }
-
-        /** Writes the entry with {@code written} in place of its attributes. */
-        public void entry(FileEntry entry, Attributes written) {
             path(entry.path());
             byte[] sha256 = entry.sha256().toBytes();
             write(sha256, 0, sha256.length);
@@ -99,7 +94,7 @@ public final class RecordCodec {
             number(entry.contentLsn().ordinal(), Integer.BYTES);
             number(entry.createdAt().toEpochMilli(), Long.BYTES);
             text(entry.originNodeId().value(), 1);
-            SortedMap<String, String> attributes = written.asMap();
+            SortedMap<String, String> attributes = entry.attributes().asMap();
             number(attributes.size(), 1);
             attributes.forEach((key, value) -> {
                 text(key, 1);

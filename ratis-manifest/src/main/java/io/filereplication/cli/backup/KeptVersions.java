@@ -10,6 +10,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.proto.ControlProtocol.DeletedFileProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
+import io.filereplication.write.S3Files;
 import java.io.IOException;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -38,7 +39,7 @@ final class KeptVersions implements ControlClient.Replies<IOException>, AutoClos
     enum Source {
         /** The version is kept, but is older than the records. */
         TRASH,
-        /** The version is recorded, but its bytes are not kept. */
+        /** The version is recorded, but its bytes are not in the trash. */
         RECORD,
         BOTH
     }
@@ -61,13 +62,36 @@ final class KeptVersions implements ControlClient.Replies<IOException>, AutoClos
         }
 
         boolean isKept() {
-            return source != Source.RECORD;
+            return source != Source.RECORD || isRegistered();
+        }
+
+        /** Returns true if the path has this content now. */
+        boolean isRegistered() {
+            return present != null && present.hasContentOf(entry);
+        }
+
+        /** Returns true if the path has this content and these attributes now. */
+        boolean isUnchanged() {
+            return present != null
+                    && isRegistered()
+                    && S3Files.areEqualExceptTime(
+                            present.attributes().asMap(), entry.attributes().asMap());
         }
 
         /** Joins this record with the kept file of its content. A replayed record has the time of the replay. */
-        private Version with(Version kept) {
+        private Version with(Version kept, boolean hasAttributes) {
             boolean isReplayed = kept.entry.contentLsn().equals(entry.contentLsn()) && kept.at.isBefore(at);
-            return new Version(kept.entry, isReplayed ? kept.at : at, kept.present, Source.BOTH, isReplaced);
+            FileEntry file = kept.entry;
+            FileEntry joined = new FileEntry(
+                    file.path(),
+                    file.sha256(),
+                    file.sizeBytes(),
+                    file.originNodeId(),
+                    file.createdAt(),
+                    hasAttributes ? entry.attributes() : file.attributes(),
+                    file.contentLsn(),
+                    file.lsn());
+            return new Version(joined, isReplayed ? kept.at : at, kept.present, Source.BOTH, isReplaced);
         }
     }
 
@@ -82,10 +106,11 @@ final class KeptVersions implements ControlClient.Replies<IOException>, AutoClos
     private Spool.@Nullable Cursor<Recorded> sorted;
     private @Nullable Recorded next;
     private final List<Version> kept = new ArrayList<>();
+    private boolean hasAttributes;
 
     /**
      * {@code each} receives at least one version of one path. Those without a record come first, in the order of their
-     * times. The others follow in log order, once for each time that the path has lost their content.
+     * times. The others follow in log order, once for each of their records.
      */
     KeptVersions(Spool.Sink<List<Version>> each) {
         this.each = each;
@@ -106,6 +131,10 @@ final class KeptVersions implements ControlClient.Replies<IOException>, AutoClos
         for (DeletedFileProto record : reply.getDeleted().getRecordedList()) {
             records.add(new Recorded(record));
         }
+        for (DeletedFileProto record : reply.getDeleted().getRelabeledList()) {
+            records.add(new Recorded(record));
+        }
+        hasAttributes |= reply.getDeleted().getHasAttributes();
         for (DeletedFileProto file : reply.getDeleted().getFilesList()) {
             Version version = new Version(file, Source.TRASH);
             if (kept.isEmpty() || !kept.get(0).entry.path().equals(version.entry.path())) {
@@ -113,6 +142,11 @@ final class KeptVersions implements ControlClient.Replies<IOException>, AutoClos
             }
             kept.add(version);
         }
+    }
+
+    /** Returns true if the recorded versions have the attributes of their records. */
+    boolean hasAttributes() {
+        return hasAttributes;
     }
 
     /** Passes on the remaining paths. */
@@ -140,12 +174,18 @@ final class KeptVersions implements ControlClient.Replies<IOException>, AutoClos
         List<Version> recorded = new ArrayList<>();
         for (; next != null && next.path.equals(path); next = rest.next()) {
             Version record = new Version(next.message, Source.RECORD);
+            if (record.isRegistered() && !hasAttributes) {
+                continue; // neither its content nor its attributes can be restored
+            }
             Version file = byContent.get(record.entry.sha256());
-            recorded.add(file == null ? record : record.with(file));
+            recorded.add(file == null ? record : record.with(file, hasAttributes));
             recordedContents.add(record.entry.sha256());
         }
         Stream<Version> older = kept.stream().filter(version -> !recordedContents.contains(version.entry.sha256()));
-        each.accept(Stream.concat(older, recorded.stream()).toList());
+        List<Version> all = Stream.concat(older, recorded.stream()).toList();
+        if (!all.isEmpty()) {
+            each.accept(all);
+        }
         kept.clear();
     }
 

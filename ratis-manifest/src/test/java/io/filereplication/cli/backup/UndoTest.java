@@ -17,6 +17,7 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
@@ -41,7 +42,7 @@ class UndoTest {
     private final List<EmbeddedMember> running = new ArrayList<>();
     private final EmbeddedMember n1 = cluster.member("n1");
 
-    /** The contents at one time, and the paths that a move has emptied since. */
+    /** The contents and attributes at one time, and the paths that a move has emptied since. */
     private record Moment(Instant time, Map<String, String> files, Set<String> moved) {}
 
     private static Said fr(EmbeddedMember member, String input, Object... words) {
@@ -61,6 +62,14 @@ class UndoTest {
         fr(running.get(0), content, "put", "-", path).succeeds();
     }
 
+    private void put(String path, String content, String attribute) {
+        fr(running.get(0), content, "put", "-", path, "--attribute", attribute).succeeds();
+    }
+
+    private FileEntry entry(String path) {
+        return Objects.requireNonNull(group(n1).files().get(FilePath.of(path)), path);
+    }
+
     private void start(EmbeddedMember member, List<EmbeddedMember> all, String... settings) throws IOException {
         cluster.start(member.configured(all, settings));
         running.add(member);
@@ -70,7 +79,7 @@ class UndoTest {
         return cluster.node(member).group();
     }
 
-    /** Waits until each running member has all files, and returns their digests. */
+    /** Waits until each running member has all files, and returns their digests and attributes. */
     private Map<String, String> level() {
         for (EmbeddedMember member : running) {
             await().atMost(TIMEOUT).pollDelay(Duration.ZERO).until(() -> {
@@ -82,7 +91,7 @@ class UndoTest {
         }
         Map<String, String> files = new TreeMap<>();
         for (FileEntry entry : group(running.get(0)).manifest().list("d/").entries()) {
-            files.put(entry.path().value(), entry.sha256().hex());
+            files.put(entry.path().value(), entry.sha256().hex() + " " + entry.attributes());
         }
         return files;
     }
@@ -128,7 +137,7 @@ class UndoTest {
                 fr("mv", "--force", path, other).succeeds();
                 moments.forEach(moment -> moment.moved.add(path));
             } else if (choice < 13) {
-                put(path, "content " + random.nextInt(3)); // one in three is a renewal
+                put(path, "content " + random.nextInt(3), "a=" + random.nextInt(2)); // one in three is a renewal
             } else {
                 Moment moment = moments.get(Math.max(0, step - random.nextInt(15)));
                 undone += restore(running.get(random.nextInt(running.size())), moment, files) ? 1 : 0;
@@ -191,5 +200,60 @@ class UndoTest {
         assertThat(said.code()).isEqualTo(NOT_FOUND);
         assertThat(said.err()).contains("d/emptied is not restored").doesNotContain("d/old");
         assertThat(group(n1).files().get(FilePath.of("d/kept"))).isNotNull();
+    }
+
+    @Test
+    void aRestoreGivesEachPathTheAttributesOfItsTime() throws Exception {
+        start(n1, List.of(n1));
+        level();
+        List<String> paths = List.of("d/changed", "d/deleted", "d/replaced", "d/returned", "d/reverted", "d/s3");
+        paths.forEach(path -> put(path, "good", "version=1"));
+        Map<String, String> before = level();
+        Instant time = nextMillisecond();
+        fr("rm", "d/returned").succeeds();
+        paths.forEach(path -> put(path, "good", "version=2"));
+        put("d/changed", "good", "version=3");
+        fr("rm", "d/deleted").succeeds();
+        put("d/replaced", "wrong", "version=3");
+        put("d/reverted", "good", "version=1");
+        put("d/s3", "good", "s3.0=metadata"); // a put of the same bytes would keep this attribute
+        FileEntry changed = entry("d/changed");
+
+        assertThat(fr("restore", "d/changed", "--as-of", time).err()).contains("add --replace");
+        assertThat(fr("restore", "d/changed", "--replace", "--dry-run", "--as-of", time)
+                        .succeeds()
+                        .out())
+                .contains("d/changed would get the attributes {version=1}");
+        assertThat(entry("d/changed")).isEqualTo(changed);
+        Said said = fr("restore", "d/", "--replace", "--as-of", time).succeeds();
+
+        assertThat(level()).isEqualTo(before);
+        assertThat(said.out()).doesNotContain("d/reverted");
+        assertThat(said.err()).doesNotContain("attributes");
+        assertThat(entry("d/changed").createdAt()).isEqualTo(changed.createdAt());
+        assertThat(fr("restore", "d/", "d/s3", "--replace", "--as-of", time)
+                        .succeeds()
+                        .out())
+                .isEmpty();
+    }
+
+    @Test
+    void aRestoreNamesAFileWhoseVersionIsGoneAndANameThatItDoesNotKnow() throws Exception {
+        start(n1, List.of(n1));
+        level();
+        List.of("d/deleted", "d/replaced", "d/untouched").forEach(path -> put(path, "good"));
+        fr("rm", "d/deleted").succeeds();
+        Instant time = nextMillisecond();
+        put("d/replaced", "wrong");
+        level();
+        fr("trash", "empty", "d/").succeeds();
+
+        for (String name : List.of("d/replaced", "d/deleted", "d/typo", "typo/", "d/untouched/")) {
+            Said said = fr("restore", name, "d/untouched", "--as-of", time);
+
+            assertThat(said.code()).as(name).isEqualTo(NOT_FOUND);
+            assertThat(said.err()).contains(name).doesNotContain("nothing to restore");
+        }
+        fr("restore", "d/", "d/untouched", "--as-of", time).succeeds();
     }
 }
