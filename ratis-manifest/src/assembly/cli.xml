@@ -63,7 +63,8 @@
           <exclude>META-INF/license/**</exclude>
           <exclude>META-INF/licenses/**</exclude>
           <exclude>META-INF/DEPENDENCIES</exclude>
-          <exclude>META-INF/maven/**</exclude>
+          <!-- Each pom.properties stays, because RatisVersion reads those of Ratis. -->
+          <exclude>META-INF/maven/**/pom.xml</exclude>
           <exclude>LICENSE*</exclude>
           <exclude>NOTICE*</exclude>
         </excludes>

@@ -160,6 +160,7 @@ class PublishedJarsIT {
                     .contains(
                             "io/filereplication/node/http/runbook.html",
                             "META-INF/LICENSE",
+                            "META-INF/maven/org.apache.ratis/ratis-server/pom.properties",
                             "META-INF/licenses/progressbar/LICENSE",
                             "META-INF/licenses/jline/LICENSE")
                     .noneMatch(name -> name.startsWith("META-INF/") && name.endsWith(".SF"));

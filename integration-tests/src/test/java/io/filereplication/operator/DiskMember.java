@@ -1,5 +1,6 @@
 package io.filereplication.operator;
 
+import io.filereplication.Problem;
 import io.filereplication.cluster.Member;
 import io.filereplication.cluster.TestCluster;
 import io.filereplication.plugin.FileReplicationServer;
@@ -109,7 +110,13 @@ class DiskMember extends Member {
 
         @Override
         boolean needsRestart() {
-            return running().words().hasLogFailed || super.needsRestart();
+            return running().words().hasLogFailed || isApplicationClosed() || super.needsRestart();
+        }
+
+        /** Ratis 3.3.1 closes a group that cannot store its members. */
+        private boolean isApplicationClosed() {
+            return files().members().here().problemDetails().stream()
+                    .anyMatch(problem -> problem.code() == Problem.Code.APPLICATION_GROUP_CLOSED);
         }
 
         Set<String> words() {

@@ -8,6 +8,7 @@ import static org.apache.ratis.conf.ConfUtils.setTimeDuration;
 import io.filereplication.PrefixDigests;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.setup.EffectiveValue;
+import io.filereplication.setup.RatisVersion;
 import io.filereplication.setup.RecommendedSettings;
 import io.filereplication.store.Store;
 import io.filereplication.tls.SecretTls;
@@ -89,6 +90,22 @@ public interface FileReplicationConfigKeys {
 
     static void setInsecureNetwork(RaftProperties properties, boolean value) {
         setBoolean(properties::setBoolean, INSECURE_NETWORK_KEY, value);
+    }
+
+    /**
+     * The exact version of Ratis, such as 3.4.0, that you accept although this library was not tested with it. Without
+     * this setting, a node does not start on such a version, because its safety depends on Ratis's internals.
+     */
+    String UNTESTED_RATIS_VERSION_KEY = RatisVersion.UNTESTED_KEY;
+
+    String UNTESTED_RATIS_VERSION_DEFAULT = "";
+
+    static String untestedRatisVersion(RaftProperties properties, Consumer<String> log) {
+        return EffectiveValue.text(properties, UNTESTED_RATIS_VERSION_KEY, log);
+    }
+
+    static void setUntestedRatisVersion(RaftProperties properties, String value) {
+        properties.set(UNTESTED_RATIS_VERSION_KEY, value);
     }
 
     /**

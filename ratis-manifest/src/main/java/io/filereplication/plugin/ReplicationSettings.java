@@ -63,8 +63,9 @@ record ReplicationSettings(
      * bounds that were reduced to fit into {@code directBytes} of direct memory.
      */
     static ReplicationSettings read(NodeId self, RaftProperties properties, long directBytes, Consumer<String> log) {
-        // Read only to log it with the other settings. The code that starts a server uses its value.
+        // Read only to log them with the other settings. The code that starts a server uses their values.
         var _ = FileReplicationConfigKeys.insecureNetwork(properties, log);
+        var _ = FileReplicationConfigKeys.untestedRatisVersion(properties, log);
         FetchConfig fetch = readFetch(properties, log);
         BufferLimits buffers = BufferLimits.fitting(directBytes);
         int workers = properties.get(Pull.WORKERS_KEY) == null ? buffers.workers() : Pull.workers(properties, log);

@@ -61,6 +61,11 @@ public final class EffectiveValue {
         return logged(key, text, "", log);
     }
 
+    /** Returns any text, which is empty if the key is not set. */
+    public static String text(RaftProperties properties, String key, Consumer<String> log) {
+        return logged(key, Objects.requireNonNullElse(properties.getTrimmed(key), ""), "", log);
+    }
+
     public static TimeDuration time(
             RaftProperties properties, String key, TimeDuration defaultValue, Consumer<String> log) {
         TimeDuration value = parsed(

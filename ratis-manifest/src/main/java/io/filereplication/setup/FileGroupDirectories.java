@@ -4,7 +4,7 @@ import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.Trees;
 import io.filereplication.manifest.LogHistory;
 import io.filereplication.manifest.RaftDirectory;
-import java.io.File;
+import io.filereplication.workaround.ConfigurationFileFix;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.OverlappingFileLockException;
@@ -39,7 +39,9 @@ public record FileGroupDirectories(RaftGroupId id, RaftProperties properties) {
     public static final String EARLIER = "-earlier-";
 
     private static final int NAME_BASED = 3;
-    private static final String CONFIGURATION = "current/raft-meta.conf";
+    /** Each of these files shows that Ratis has applied a configuration. */
+    private static final List<String> CONFIGURATIONS =
+            List.of(ConfigurationFileFix.FILE, ConfigurationFileFix.DAMAGED_FILE);
     /** In the group's directory: this node has seen a member with committed entries, which may be gone later. */
     private static final String ESTABLISHED = "established";
 
@@ -59,7 +61,7 @@ public record FileGroupDirectories(RaftGroupId id, RaftProperties properties) {
 
     /** Returns true if Ratis has stored a configuration of any group with this id. */
     public static boolean hasMembers(RaftGroupId group, RaftProperties properties) {
-        return has(CONFIGURATION, group, properties);
+        return CONFIGURATIONS.stream().anyMatch(file -> has(file, group, properties));
     }
 
     private static boolean has(String entry, RaftGroupId group, RaftProperties properties) {
@@ -134,27 +136,18 @@ public record FileGroupDirectories(RaftGroupId id, RaftProperties properties) {
     public void hideIfEmpty() throws IOException {
         for (Path directory : places()) {
             if (Files.isDirectory(directory)
-                    && !Files.exists(directory.resolve(CONFIGURATION))
+                    && !hasMembers(id, properties)
                     && RaftDirectory.examine(directory, properties).isEmpty()) {
                 DurableFiles.LOCAL.move(directory, RaftDirectory.hidden(directory));
             }
         }
     }
 
-    /**
-     * Reverts {@link #hideIfEmpty}. Versions after Ratis 3.3.0 store a group's bootstrap members, and reject other ones
-     * (RATIS-2661). So of Ratis's files, only the vote and the empty log stay.
-     */
+    /** Reverts {@link #hideIfEmpty}. */
     public void unhide() throws IOException {
         for (Path directory : places()) {
             Path hidden = RaftDirectory.hidden(directory);
             if (Files.isDirectory(hidden) && !Files.exists(directory)) {
-                for (File file : Objects.requireNonNullElse(
-                        hidden.resolve("current").toFile().listFiles(File::isFile), new File[0])) {
-                    if (!file.getName().matches("raft-meta|log_.*")) {
-                        Files.delete(file.toPath());
-                    }
-                }
                 DurableFiles.LOCAL.move(hidden, directory);
             }
         }
@@ -270,7 +263,7 @@ public record FileGroupDirectories(RaftGroupId id, RaftProperties properties) {
     private Optional<Path> configurationFile() {
         return places().stream()
                 .flatMap(directory -> Stream.of(directory, RaftDirectory.removed(directory), directory))
-                .map(directory -> directory.resolve(CONFIGURATION))
+                .flatMap(directory -> CONFIGURATIONS.stream().map(directory::resolve))
                 .filter(Files::exists)
                 .findFirst();
     }

@@ -1,6 +1,7 @@
 package io.filereplication.setup;
 
 import io.filereplication.manifest.RaftDirectory;
+import io.filereplication.workaround.ConfigurationFileFix;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -36,6 +37,11 @@ public final class RaftDirectories {
                 .flatMap(directory -> Stream.ofNullable(directory.toFile().listFiles()))
                 .flatMap(Stream::of)
                 .toList();
+    }
+
+    /** Repairs the stored members of all groups, also of those that the plugin's registry never sees. Blocks. */
+    public static void repairAll(RaftProperties properties) {
+        entries(properties).forEach(group -> ConfigurationFileFix.removeDamaged(group.toPath()));
     }
 
     /** Checks that the properties do not name a Raft directory other than {@code raft}, which this node will use. */

@@ -18,12 +18,22 @@ import org.slf4j.LoggerFactory;
  * by module. This class uses no class of Ratis, so it loads with any version.
  */
 public final class RatisVersion {
-    /** The oldest version that works, and the only one that is tested. */
-    public static final String TESTED = "3.3.0";
+    public static final String UNTESTED_KEY = "file.replication.untested.ratis.version";
+
+    /** The oldest first. */
+    static final List<String> TESTED = List.of("3.3.0", "3.3.1");
 
     private static final Logger LOG = LoggerFactory.getLogger(RatisVersion.class);
-    private static final List<String> MODULES =
-            List.of("ratis-client", "ratis-common", "ratis-grpc", "ratis-netty", "ratis-server", "ratis-server-api");
+    private static final List<String> MODULES = List.of(
+            "ratis-client",
+            "ratis-common",
+            "ratis-grpc",
+            "ratis-netty",
+            "ratis-proto",
+            "ratis-server",
+            "ratis-server-api");
+    private static final String WAY_OUT = "set the version of the org.apache.ratis modules to " + TESTED.getLast()
+            + " (only ratis-thirdparty-misc has its own version numbers: use the one that Ratis depends on)";
     /** New in 3.3.0. Reveals an older Ratis in a repackaged jar without Maven's metadata. */
     private static final String NEEDED_CLASS = "org/apache/ratis/server/api/DataStreamApi$Resolver.class";
 
@@ -32,60 +42,79 @@ public final class RatisVersion {
     private RatisVersion() {}
 
     /**
-     * Logs a warning if Ratis is newer than {@link #TESTED}. The warning advises no downgrade, because a program may
-     * need the later fixes.
+     * Call this before any class of Ratis is needed.
      *
-     * @throws IllegalStateException if Ratis is older
+     * @throws IllegalStateException if Ratis is older than all tested versions, so that it lacks classes that we need
      */
-    public static void check() {
-        check(RatisVersion.class.getClassLoader()).ifPresent(warning -> LOG.warn("{}", warning));
+    public static void requireNotOlder() {
+        requireNotOlder(RatisVersion.class.getClassLoader());
     }
 
-    /** Like {@link #check()}, but returns the warning. */
-    static Optional<String> check(ClassLoader loader) {
-        Map<String, String> older = new TreeMap<>();
-        Map<String, String> newer = new TreeMap<>();
-        for (String module : MODULES) {
-            String version = version(loader, module);
-            int order = Arrays.compare(numbers(version), numbers(TESTED));
-            if (order != 0) {
-                (order < 0 ? older : newer).put(module, version);
-            }
-        }
+    static void requireNotOlder(ClassLoader loader) {
+        Map<String, String> older = versions(loader);
+        older.values().removeIf(version -> Arrays.compare(numbers(version), numbers(TESTED.getFirst())) >= 0);
         if (!older.isEmpty() || loader.getResource(NEEDED_CLASS) == null) {
-            throw new IllegalStateException("File replication needs Apache Ratis " + TESTED
-                    + ", but the class path has " + (older.isEmpty() ? "an older version" : older)
-                    + ": set the version of the org.apache.ratis modules to " + TESTED + " or a later patch release."
-                    + " Only ratis-thirdparty-misc has its own version numbers: use the one that Ratis depends on");
+            throw new IllegalStateException("File replication needs Apache Ratis " + String.join(" or ", TESTED)
+                    + ", but the class path has " + (older.isEmpty() ? "an older version" : older) + ": " + WAY_OUT);
         }
-        return newer.isEmpty()
-                ? Optional.empty()
-                : Optional.of("File replication was tested only with Apache Ratis " + TESTED
-                        + ", but the class path has " + newer
-                        + ". Its workarounds depend on Ratis's internals: test a failover and a snapshot transfer");
     }
 
     /**
-     * Reads Maven's metadata, because the manifest of a shaded jar has the application's version. Assumes
-     * {@link #TESTED} without any.
+     * Checks that each module has a tested version, or the {@code accepted} one. Even a patch release or a vendor's
+     * build may change the internals on which the workarounds depend.
+     *
+     * @param accepted the value of {@link #UNTESTED_KEY}
+     * @return a warning, unless all modules are known to be tested
+     * @throws IllegalStateException if a module has another version
      */
-    private static String version(ClassLoader loader, String module) {
-        Properties metadata = new Properties();
-        try (InputStream in =
-                loader.getResourceAsStream("META-INF/maven/org.apache.ratis/" + module + "/pom.properties")) {
-            if (in != null) {
-                metadata.load(in);
+    static Optional<String> requireTested(ClassLoader loader, String accepted) {
+        Map<String, String> untested = versions(loader);
+        List<String> unknown =
+                MODULES.stream().filter(module -> !untested.containsKey(module)).toList();
+        untested.values().removeAll(TESTED);
+        String risk =
+                "File replication depends on Ratis's internals for its safety, and was tested only with Apache Ratis "
+                        + String.join(" and ", TESTED) + ", but ";
+        for (String version : untested.values()) {
+            if (!version.equals(accepted)) {
+                throw new IllegalStateException(risk + "the class path has " + untested + ": " + WAY_OUT
+                        + ". To use that version at your own risk, set " + UNTESTED_KEY + " to " + version);
             }
-        } catch (IOException e) {
-            LOG.debug("Cannot read the version of {}", module, e);
         }
-        return metadata.getProperty("version", TESTED);
+        if (!untested.isEmpty()) {
+            return Optional.of(risk + UNTESTED_KEY + " accepts " + accepted
+                    + ": test a failover, a full disk and a snapshot transfer");
+        }
+        return unknown.isEmpty()
+                ? Optional.empty()
+                : Optional.of(risk + "the version of " + unknown
+                        + " is unknown: keep META-INF/maven/org.apache.ratis in your jar");
     }
 
     /**
-     * Ignores a suffix such as {@code -SNAPSHOT}. A version in another format counts as newer, so it only causes a
-     * warning.
+     * Returns the version of each module that has Maven's metadata. The manifest of a shaded jar would have the
+     * application's version.
      */
+    private static Map<String, String> versions(ClassLoader loader) {
+        Map<String, String> versions = new TreeMap<>();
+        for (String module : MODULES) {
+            Properties metadata = new Properties();
+            try (InputStream in =
+                    loader.getResourceAsStream("META-INF/maven/org.apache.ratis/" + module + "/pom.properties")) {
+                if (in != null) {
+                    metadata.load(in);
+                }
+            } catch (IOException e) {
+                LOG.debug("Cannot read the version of {}", module, e);
+            }
+            if (metadata.get("version") instanceof String version) {
+                versions.put(module, version);
+            }
+        }
+        return versions;
+    }
+
+    /** Ignores a suffix such as {@code -SNAPSHOT}. A version in another format counts as newer. */
     private static int[] numbers(String version) {
         Matcher numbers = NUMBERS.matcher(version);
         if (!numbers.lookingAt()) {

@@ -12,6 +12,7 @@ import java.util.function.Consumer;
  */
 public final class Rules {
     private static final List<Rule<?>> ALL = List.of(
+            new Rule<>(ServerSettings.class, ServerSettings::hasTestedRatis),
             requirement(ServerSettings.class, ServerSettings::hasBouncyCastle),
             requirement(ServerSettings.class, ServerSettings::hasMetrics),
             requirement(ServerSettings.class, ServerSettings::hasDataStream),

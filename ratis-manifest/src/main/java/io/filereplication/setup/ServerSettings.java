@@ -33,6 +33,12 @@ public record ServerSettings(
             RaftServerConfigKeys.Log.UNSAFE_FLUSH_ENABLED_KEY,
             RaftServerConfigKeys.Log.USE_MEMORY_KEY);
 
+    void hasTestedRatis(Findings findings) {
+        String accepted = EffectiveValue.text(properties, RatisVersion.UNTESTED_KEY, _ -> {});
+        RatisVersion.requireTested(RatisVersion.class.getClassLoader(), accepted)
+                .ifPresent(findings::doubt);
+    }
+
     /** Checks that keys can be derived. Otherwise each handshake would fail in a thread of Netty. */
     void hasBouncyCastle() {
         try {
@@ -53,7 +59,7 @@ public record ServerSettings(
         } catch (LinkageError | ServiceConfigurationError e) {
             throw new IllegalStateException(
                     "Ratis needs an implementation of its metrics, and none can be loaded: add the dependency"
-                            + " org.apache.ratis:ratis-metrics-default:" + RatisVersion.TESTED + ", or another one",
+                            + " org.apache.ratis:ratis-metrics-default:3.3.0, or another one",
                     e);
         }
     }

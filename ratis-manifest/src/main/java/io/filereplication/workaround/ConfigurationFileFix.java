@@ -1,6 +1,7 @@
 package io.filereplication.workaround;
 
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.log.Reasons;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
@@ -12,18 +13,72 @@ import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.LogProtoUtils;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * Restores {@code raft-meta.conf}, the file with the members. Ratis 3.3.0 writes it only while it applies a
- * configuration, and only logs a failure, so the server would forget its members with the next purge.
+ * Repairs {@code raft-meta.conf}, the file with the members, after a failed write. Ratis writes it only while it
+ * applies a configuration, so the server would forget its members with the next purge. Ratis 3.3.1 does not even start
+ * with a damaged file (RATIS-2661).
  *
- * <p>This is safe for Raft, because an applied configuration is committed, and Ratis has finished its own write.
+ * <p>To restore the file is safe for Raft, because an applied configuration is committed, and Ratis has finished its
+ * own write.
  */
 public final class ConfigurationFileFix {
+    /** Below a group's directory. */
+    public static final String FILE = "current/raft-meta.conf";
+    /** A former {@link #FILE} that was unreadable. It stays, because it shows that the group had committed entries. */
+    public static final String DAMAGED_FILE = FILE + ".damaged";
+    /** Ratis 3.3.1 keeps the members of a group's first start here, until it has written {@link #FILE}. */
+    private static final String BOOTSTRAP_FILE = "current/raft-meta.bootstrap";
+
+    private static final Logger LOG = LoggerFactory.getLogger(ConfigurationFileFix.class);
+
     private ConfigurationFileFix() {}
 
+    static Path directoryOf(RaftServer.Division division) {
+        return division.getRaftStorage().getStorageDir().getRoot().toPath();
+    }
+
     static Path fileOf(RaftServer.Division division) {
-        return MetadataFix.fileOf(division).resolveSibling("raft-meta.conf");
+        return directoryOf(division).resolve(FILE);
+    }
+
+    /**
+     * Removes the damaged files from a group's directory, before Ratis opens it. Ratis then finds the members in its
+     * log. Blocks.
+     */
+    public static void removeDamaged(Path directory) {
+        Path file = directory.resolve(FILE);
+        try {
+            if (Files.exists(file) && read(file) == null) {
+                DurableFiles.LOCAL.move(file, directory.resolve(DAMAGED_FILE));
+                LOG.warn("{} is damaged, as after a full disk, so the members are read from the log", file);
+            }
+        } catch (IOException e) {
+            LOG.warn("Cannot repair {}: {}", file, Reasons.of(e));
+        }
+        if (MetadataFix.isEmptied(directory.resolve(BOOTSTRAP_FILE))) {
+            forgetBootstrapMembers(directory);
+        }
+    }
+
+    /**
+     * Lets a group that has applied no configuration start with other members than before. Ratis 3.3.1 would reject
+     * them, or use the former ones in place of none. Call this before Ratis opens the group's directory. Blocks.
+     */
+    public static void forgetBootstrapMembers(Path directory) {
+        try {
+            Files.deleteIfExists(directory.resolve(BOOTSTRAP_FILE));
+        } catch (IOException e) {
+            LOG.warn("Cannot delete the members of the first start: {}", Reasons.of(e));
+        }
+    }
+
+    /** Returns true if the file is missing or empty. Blocks. */
+    static boolean isLost(RaftServer.Division division) {
+        return fileOf(division).toFile().length() == 0;
     }
 
     /**
@@ -76,11 +131,17 @@ public final class ConfigurationFileFix {
     }
 
     private static long storedIndex(Path file) throws IOException {
+        LogEntryProto stored = read(file);
+        return stored == null ? RaftLog.INVALID_LOG_INDEX : stored.getIndex();
+    }
+
+    /** Returns null if the file is missing or damaged. */
+    private static @Nullable LogEntryProto read(Path file) throws IOException {
         try {
             LogEntryProto stored = LogEntryProto.parseFrom(Files.readAllBytes(file));
-            return stored.hasConfigurationEntry() ? stored.getIndex() : RaftLog.INVALID_LOG_INDEX;
-        } catch (NoSuchFileException | InvalidProtocolBufferException e) {
-            return RaftLog.INVALID_LOG_INDEX;
+            return stored.hasConfigurationEntry() ? stored : null;
+        } catch (NoSuchFileException | InvalidProtocolBufferException _) {
+            return null;
         }
     }
 }

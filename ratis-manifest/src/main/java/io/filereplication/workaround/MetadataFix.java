@@ -154,7 +154,7 @@ public final class MetadataFix {
 
     private static void restoreEmptiedConfiguration(RaftServer.Division division) {
         try {
-            boolean mayBeOutdated = isEmptied(ConfigurationFileFix.fileOf(division));
+            boolean mayBeOutdated = ConfigurationFileFix.isLost(division);
             // A leader may store a newer configuration during the write, so the next round checks the result.
             while (mayBeOutdated && ConfigurationFileFix.restore(division)) {
                 LOG.info("{}: has stored its members again", division.getMemberId());

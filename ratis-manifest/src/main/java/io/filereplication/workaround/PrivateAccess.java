@@ -20,6 +20,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.exceptions.RaftException;
@@ -27,12 +28,14 @@ import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.leader.LeaderState;
 import org.apache.ratis.server.leader.LogAppender;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.raftlog.RaftLogIndex;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.util.AwaitToRun;
 import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.MemoizedCheckedSupplier;
+import org.apache.ratis.util.MemoizedSupplier;
 import org.apache.ratis.util.TimeDuration;
 import org.apache.ratis.util.function.CheckedSupplier;
 import org.jspecify.annotations.Nullable;
@@ -73,6 +76,14 @@ public final class PrivateAccess {
             field("RaftServerImpl", "state", Object.class),
             field("ServerState", "configurationManager", Object.class),
             field("ConfigurationManager", "configurations", Map.class));
+
+    static final PrivateAccess CONFIGURATION_WRITE = onLeader(
+            "a full disk may close a file group during an election or a change of members",
+            "restart the server when the disk has space",
+            field("RaftServerImpl", "state", Object.class),
+            field("ServerState", "stateMachineUpdater", MemoizedSupplier.class),
+            field("StateMachineUpdater", "raftLog", RaftLog.class),
+            method("LeaderStateImpl", "checkReady", void.class, LogEntryProto.class));
 
     static final PrivateAccess PENDING_TRANSFER = new PrivateAccess(
             "a leader may reject all writes after a transfer of the leadership has failed",
@@ -242,6 +253,7 @@ public final class PrivateAccess {
             LISTENER_ROLE,
             INITIAL_PEERS,
             CONFIGURATION_HISTORY,
+            CONFIGURATION_WRITE,
             PENDING_TRANSFER,
             SNAPSHOT_REPLY,
             PURGE_GAP,
@@ -356,7 +368,7 @@ public final class PrivateAccess {
         return problem.compareAndSet(
                 null,
                 Code.WORKAROUND_OFF.problem("A workaround for Ratis is off, because " + reason + ": " + consequence
-                        + ". Use Ratis 3.3.0, or " + wayOut));
+                        + ". Use Ratis 3.3.1, or " + wayOut));
     }
 
     /**

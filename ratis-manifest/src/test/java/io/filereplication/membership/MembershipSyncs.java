@@ -12,6 +12,7 @@ import io.filereplication.ids.MemberName;
 import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.plugin.EmbeddedMember;
+import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.workaround.ConfigurationFileFix;
 import io.filereplication.workaround.ElectionPause;
@@ -181,6 +182,36 @@ public final class MembershipSyncs {
                         """);
             }
         }
+    }
+
+    public static void aFileGroupStoresTheMembersThatItApplies(Trace trace) throws Exception {
+        EmbeddedMember member = EmbeddedMember.of("n1", trace.directory());
+        try (FileReplicationNode node =
+                member.nodeBuilder(RaftGroup.valueOf(GROUP, member.peer())).build()) {
+            trace.ofAllThreads(() -> {
+                        node.start();
+                        await().atMost(Duration.ofMinutes(1))
+                                .until(node.server().getDivision(GROUP).getInfo()::isLeaderReady);
+                    })
+                    .madeBy("ConfigurationWriteFix.apply")
+                    .containing("raft-meta.conf|fsync")
+                    .is("""
+                    create n1/raft/<uuid>/current/raft-meta.conf.applied
+                    write n1/raft/<uuid>/current/raft-meta.conf.applied
+                    fsync n1/raft/<uuid>/current/raft-meta.conf.applied
+                    rename n1/raft/<uuid>/current/raft-meta.conf.applied n1/raft/<uuid>/current/raft-meta.conf
+                    fsync n1/raft/<uuid>/current
+                    """);
+        }
+    }
+
+    public static void aDamagedListOfMembersIsRenamed(Trace trace) throws Exception {
+        trace.write("current/raft-meta.conf", "");
+
+        trace.of(() -> ConfigurationFileFix.removeDamaged(trace.directory())).is("""
+                rename current/raft-meta.conf current/raft-meta.conf.damaged
+                fsync current
+                """);
     }
 
     public static void thePositionNamesOnlyADurableConfiguration(Trace trace) throws Exception {

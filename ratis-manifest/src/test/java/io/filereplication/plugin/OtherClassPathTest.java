@@ -7,10 +7,10 @@ import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
-import io.filereplication.setup.RatisVersion;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.workaround.PrivateAccess;
+import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -20,6 +20,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.Callable;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -43,7 +44,7 @@ class OtherClassPathTest {
     /**
      * Loads this library and Ratis anew. The libraries that Ratis has shaded are shared, because they load native code.
      */
-    private static final class OtherClassPath extends ClassLoader {
+    private static class OtherClassPath extends ClassLoader {
         private final String missing;
 
         OtherClassPath(String missing) {
@@ -85,8 +86,10 @@ class OtherClassPathTest {
     public static final class Program implements Callable<List<String>> {
         private final Path directory;
         private final RaftPeer self;
+        private final RaftProperties properties = new RaftProperties();
 
-        public Program(Path directory, int raftPort, int streamPort) {
+        public Program(Path directory, int raftPort, int streamPort, String untestedVersion) {
+            FileReplicationConfigKeys.setUntestedRatisVersion(properties, untestedVersion);
             this.directory = directory;
             self = RaftPeer.newBuilder()
                     .setId("other")
@@ -99,6 +102,7 @@ class OtherClassPathTest {
         public List<String> call() throws Exception {
             try (FileReplicationNode node = FileReplicationNode.newBuilder()
                     .setPeer(self)
+                    .setProperties(properties)
                     .setGroup(RaftGroup.valueOf(RaftGroupId.valueOf(UUID.fromString(GROUP)), self))
                     .setStorageRoot(directory.resolve("files"))
                     .setRaftDirectory(directory.resolve("raft"))
@@ -112,15 +116,20 @@ class OtherClassPathTest {
         }
     }
 
-    @SuppressWarnings("unchecked")
     private static List<String> runProgram(ClassLoader loader, Path directory) throws Exception {
+        return runProgram(loader, directory, "");
+    }
+
+    @SuppressWarnings("unchecked")
+    private static List<String> runProgram(ClassLoader loader, Path directory, String untestedVersion)
+            throws Exception {
         // Ratis finds its server through the context class loader.
         ClassLoader before = Thread.currentThread().getContextClassLoader();
         Thread.currentThread().setContextClassLoader(loader);
         try {
             return ((Callable<List<String>>) loader.loadClass(Program.class.getName())
-                            .getConstructor(Path.class, int.class, int.class)
-                            .newInstance(directory, FreePorts.next(), FreePorts.next()))
+                            .getConstructor(Path.class, int.class, int.class, String.class)
+                            .newInstance(directory, FreePorts.next(), FreePorts.next(), untestedVersion))
                     .call();
         } finally {
             Thread.currentThread().setContextClassLoader(before);
@@ -149,7 +158,7 @@ class OtherClassPathTest {
                 .satisfiesExactly(
                         first -> assertThat(first)
                                 .contains("FollowerInfoImpl.catchUp", "no member can be added", "restart the leader")
-                                .contains("Use Ratis " + RatisVersion.TESTED),
+                                .contains("Use Ratis 3.3.1"),
                         second -> assertThat(second)
                                 .contains("ConfigurationManager.initialConf", "setDataStreamAddresses"),
                         third -> assertThat(third)
@@ -180,6 +189,26 @@ class OtherClassPathTest {
                     .isThrownBy(() -> runProgram(loader, directory))
                     .withMessageContaining("org.apache.ratis:ratis-metrics-default");
         }
+    }
+
+    @Test
+    void anUntestedRatisRunsOnlyIfTheSettingNamesItsVersion(@TempDir Path directory) throws Exception {
+        ClassLoader loader = new OtherClassPath("io.micrometer.") {
+            @Override
+            public InputStream getResourceAsStream(String name) {
+                return name.endsWith("/pom.properties")
+                        ? new ByteArrayInputStream("version=3.4.0".getBytes(UTF_8))
+                        : super.getResourceAsStream(name);
+            }
+        };
+
+        assertThatIllegalStateException()
+                .isThrownBy(() -> runProgram(loader, directory))
+                .withMessageEndingWith("set " + FileReplicationConfigKeys.UNTESTED_RATIS_VERSION_KEY + " to 3.4.0");
+        assertThat(directory).isEmptyDirectory();
+
+        runProgram(loader, directory, "3.4.0");
+        assertThat(directory.resolve("files/a")).hasContent("a");
     }
 
     @Test

@@ -11,7 +11,9 @@ import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.URL;
+import java.util.List;
 import org.apache.ratis.server.RaftServer;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -19,14 +21,15 @@ import org.junit.jupiter.params.provider.ValueSource;
 class RatisVersionTest {
     private static final ClassLoader REAL = RatisVersionTest.class.getClassLoader();
 
-    /** The class path of the tests, with another version of one module. */
-    private static ClassLoader with(String module, String version) {
+    /** The class path of the tests, with another version of one module, or without its metadata. */
+    private static ClassLoader with(String module, @Nullable String version) {
         return new ClassLoader(REAL) {
             @Override
             public InputStream getResourceAsStream(String name) {
-                return name.endsWith("/" + module + "/pom.properties")
-                        ? new ByteArrayInputStream(("version=" + version).getBytes(UTF_8))
-                        : super.getResourceAsStream(name);
+                if (!name.endsWith("/" + module + "/pom.properties")) {
+                    return super.getResourceAsStream(name);
+                }
+                return version == null ? null : new ByteArrayInputStream(("version=" + version).getBytes(UTF_8));
             }
         };
     }
@@ -65,10 +68,17 @@ class RatisVersionTest {
     }
 
     @Test
-    void theTestedVersionIsTheOneOfThisBuild() {
-        assertThat(RaftServer.class.getPackage().getImplementationVersion()).isEqualTo(RatisVersion.TESTED);
-        assertThat(RatisVersion.check(REAL)).isEmpty();
-        assertThat(RatisVersion.check(with("ratis-server", RatisVersion.TESTED + "-vendor1")))
+    void theRatisOfThisBuildIsTested() {
+        assertThat(RaftServer.class.getPackage().getImplementationVersion()).isIn(RatisVersion.TESTED);
+        assertThat(RatisVersion.requireTested(REAL, "")).isEmpty();
+    }
+
+    /** An application that names only some modules gets the others in our version. */
+    @ParameterizedTest
+    @ValueSource(strings = {"3.3.0", "3.3.1"})
+    void modulesMayHaveDifferentTestedVersions(String version) {
+        RatisVersion.requireNotOlder(with("ratis-common", version));
+        assertThat(RatisVersion.requireTested(with("ratis-common", version), ""))
                 .isEmpty();
     }
 
@@ -76,17 +86,29 @@ class RatisVersionTest {
     @ValueSource(strings = {"3.2.2", "3.1.10-SNAPSHOT", "2.5.1"})
     void oneOlderModuleIsRejected(String version) {
         assertThatIllegalStateException()
-                .isThrownBy(() -> RatisVersion.check(with("ratis-netty", version)))
-                .withMessageContainingAll(
-                        "needs Apache Ratis 3.3.0", "ratis-netty=" + version, "or a later patch release");
+                .isThrownBy(() -> RatisVersion.requireNotOlder(with("ratis-netty", version)))
+                .withMessageContainingAll("needs Apache Ratis 3.3.0 or 3.3.1", "ratis-netty=" + version, "to 3.3.1");
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"3.3.1", "3.10.0", "4.0.0-SNAPSHOT", "nightly"})
-    void aNewerVersionIsOnlyAWarningThatAdvisesNoDowngrade(String version) {
-        assertThat(RatisVersion.check(with("ratis-server", version)).orElseThrow())
-                .contains("tested only with Apache Ratis 3.3.0", "ratis-server=" + version)
-                .containsOnlyOnce("3.3.0");
+    @ValueSource(strings = {"3.3.2", "3.3.10", "3.3.1-vendor1", "3.3.0+build", "4.0.0-SNAPSHOT", "nightly"})
+    void anUntestedVersionIsRejectedUnlessTheSettingNamesAllOfIt(String version) {
+        ClassLoader loader = with("ratis-server", version);
+        RatisVersion.requireNotOlder(loader);
+
+        for (String other : List.of("", "true", "3.3.1", version.substring(0, 3), version + "1")) {
+            assertThatIllegalStateException()
+                    .isThrownBy(() -> RatisVersion.requireTested(loader, other))
+                    .withMessageContainingAll("ratis-server=" + version, "3.3.0 and 3.3.1")
+                    .withMessageEndingWith("set file.replication.untested.ratis.version to " + version);
+        }
+        assertThat(RatisVersion.requireTested(loader, version).orElseThrow()).contains("accepts " + version);
+    }
+
+    @Test
+    void aModuleWithoutMetadataCausesAWarning() {
+        assertThat(RatisVersion.requireTested(with("ratis-server", null), "").orElseThrow())
+                .contains("the version of [ratis-server] is unknown", "META-INF/maven/org.apache.ratis");
     }
 
     @ParameterizedTest
@@ -98,6 +120,6 @@ class RatisVersionTest {
                         .invoke(null))
                 .cause()
                 .isInstanceOf(IllegalStateException.class)
-                .hasMessageContaining("needs Apache Ratis 3.3.0, but the class path has an older version");
+                .hasMessageContaining("needs Apache Ratis 3.3.0 or 3.3.1, but the class path has an older version");
     }
 }

@@ -26,7 +26,7 @@ final class ConfigurationFileFixTest {
                 type.getClassLoader(), new Class<?>[] {type}, (proxy, method, arguments) -> switch (method.getName()) {
                     case "isOpened" -> isOpen;
                     case "getLogEntryIndex" -> 3L;
-                    case "getCurrentDir" -> current.toFile();
+                    case "getRoot" -> current.toFile();
                     case "getLastAppliedTermIndex" -> lastApplied();
                     case "get" -> failRead();
                     default -> ratis(method.getReturnType());

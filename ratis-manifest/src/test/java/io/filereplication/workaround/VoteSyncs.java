@@ -82,7 +82,7 @@ public final class VoteSyncs {
                     await().atMost(TIMEOUT).until(server.getDivision(group).getInfo()::isLeaderReady);
                 })
                 .in(member.raft().resolve(group.getUuid().toString()))
-                .madeBy("ServerState.(initialize|persistMetadata)|.*StartLogSegment.execute")
+                .madeBy("ServerState.(initialize|persistMetadata)|DurableVoteFix.cover|.*StartLogSegment.execute")
                 .madeBy("format|getMetadata|persistMetadata|.*StartLogSegment.execute")
                 .containing("rename|fsync .*(current|>)$|create .*log_")
                 .is("""
