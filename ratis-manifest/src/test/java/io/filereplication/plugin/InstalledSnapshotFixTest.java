@@ -44,6 +44,7 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachineStorage;
 import org.apache.ratis.statemachine.TransactionContext;
@@ -138,6 +139,34 @@ class InstalledSnapshotFixTest {
                 .isTrue();
     }
 
+    /** Ratis would drop the queued creation of the segment, and then close the group because that file is missing. */
+    @Test
+    void aSnapshotWaitsForTheQueuedWritesOfTheLog() throws Exception {
+        LogEntryProto start = configuration(FIRST_TERM, 0, peers);
+        LogEntryProto last = word(FIRST_TERM, 2, "kept 2");
+        RaftServer server;
+        CompletableFuture<AppendEntriesReplyProto> queued;
+        CompletableFuture<Boolean> disk = new CompletableFuture<>();
+        CodeInjectionForTesting.put(LOG_WRITER, (self, other, arguments) -> disk.join());
+        try {
+            server = start(n1, true);
+            queued = send(server, FIRST_TERM, null, start);
+            RaftLog log = server.getDivision(group).getRaftLog();
+            await().atMost(Duration.ofSeconds(60)).until(() -> log.contains(TermIndex.valueOf(start)));
+
+            assertThat(install(server, last, "kept 1\nkept 2")).isNull();
+        } finally {
+            disk.complete(true);
+            CodeInjectionForTesting.remove(LOG_WRITER);
+        }
+        assertThat(queued).succeedsWithin(Duration.ofSeconds(60));
+
+        await().atMost(Duration.ofSeconds(60))
+                .until(() -> install(server, last, "kept 1\nkept 2") == InstallSnapshotResult.SUCCESS);
+        assertThat(append(server, FIRST_TERM, last, word(FIRST_TERM, 3, "kept 3")))
+                .isEqualTo(AppendResult.SUCCESS);
+    }
+
     /** Ratis never completes the truncation of a log that it has closed before. */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
@@ -225,6 +254,11 @@ class InstalledSnapshotFixTest {
 
     private AppendResult append(RaftServer to, long term, @Nullable LogEntryProto previous, LogEntryProto... entries)
             throws Exception {
+        return send(to, term, previous, entries).get(60, TimeUnit.SECONDS).getResult();
+    }
+
+    private CompletableFuture<AppendEntriesReplyProto> send(
+            RaftServer to, long term, @Nullable LogEntryProto previous, LogEntryProto... entries) {
         AppendEntriesRequestProto.Builder request = AppendEntriesRequestProto.newBuilder()
                 .setServerRequest(request(to, term))
                 .setLeaderTerm(term)
@@ -235,7 +269,7 @@ class InstalledSnapshotFixTest {
         }
         FirstReply<AppendEntriesReplyProto> reply = new FirstReply<>();
         RaftServerProtocolServiceGrpc.newStub(channel(to)).appendEntries(reply).onNext(request.build());
-        return reply.get(60, TimeUnit.SECONDS).getResult();
+        return reply;
     }
 
     /**
