@@ -72,7 +72,8 @@ import org.jspecify.annotations.Nullable;
  * replacement of a lost node counts it. Mount its volume, or call {@link ReplicatedGroup#acceptManifestAsync} there if
  * its disk is really new.
  *
- * <p>A voter that the status reports as {@code member_too_old} counts as silent.
+ * <p>A voter that the status reports as {@code member_too_old} counts as silent. A node that does not understand the
+ * group's log format is never added, even by force.
  *
  * <p>A file group that {@linkplain FileReplicationPlugin.Builder#followMembers(boolean) follows the application's
  * group} takes these steps by itself. It rejects a change that contradicts that group, unless the change is forced.
@@ -141,7 +142,7 @@ public final class MemberChange {
          * @throws MemberChangeException if the node can never join as it is
          * @throws IOException if the node does not reply. The message has its address and the cause
          */
-        void check(RaftPeer joining) throws IOException;
+        void check(RaftPeer joining) throws IOException, InterruptedException;
 
         /**
          * Ends the current round of the manifest. Returns a log index that this node has applied and that includes the
@@ -433,17 +434,18 @@ public final class MemberChange {
                     continue;
                 }
                 requireSilence();
-                // The request itself can end the leader's term.
-                isSent |= group.hasLeader();
                 try {
-                    // Ratis does not wait for a listener that becomes a voter, and its last response may be old.
-                    for (RaftPeer listener : now.listeners()) {
-                        if (next.voters().contains(listener)) {
-                            group.check(listener);
-                        }
+                    // A log format may have been enabled meanwhile. Also, Ratis does not wait for a listener that
+                    // becomes a voter, and its last response may be old.
+                    for (RaftPeer member : next.lackingIn(now)) {
+                        group.check(member);
                     }
+                    // The request itself can end the leader's term.
+                    isSent |= group.hasLeader();
                     group.set(now, next);
                     return next.voters();
+                } catch (MemberChangeException e) {
+                    throw failure(e.kind(), Reasons.of(e), "", e.getCause());
                 } catch (IOException e) {
                     isSent |= group.hasLeader();
                     if (deadline.isOver()) {

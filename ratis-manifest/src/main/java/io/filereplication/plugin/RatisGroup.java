@@ -7,6 +7,8 @@ import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.client.GroupFiles;
 import io.filereplication.client.LocalFileReplication;
+import io.filereplication.fetch.AuthenticatedFetcher;
+import io.filereplication.fetch.FetchException;
 import io.filereplication.ids.MemberName;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Hints;
@@ -77,6 +79,7 @@ final class RatisGroup implements MemberChange.Group {
     private final Optional<GroupBeside> beside;
     private final LocalFileReplication replication;
     private final Puller puller;
+    private final AuthenticatedFetcher fetcher;
     private final Members voters;
     private final Members allMembers;
     private final MemberRequests requests;
@@ -104,6 +107,7 @@ final class RatisGroup implements MemberChange.Group {
         this.beside = raft.beside();
         this.replication = files.replication;
         this.puller = files.puller;
+        this.fetcher = files.fetcher;
         this.voters = status.voters;
         this.allMembers = status.members;
         this.requests = requests;
@@ -136,12 +140,14 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     @Override
-    public void check(RaftPeer joining) throws IOException {
+    public void check(RaftPeer joining) throws IOException, InterruptedException {
         String silent = joining.getAddress();
         try {
             requireCanJoin(joining, admin.info(group, joining));
+            int namedFormat = namedFormat(joining);
             silent = node.dataStreamAddress(joining);
             admin.probe(silent);
+            requireFormat(joining, namedFormat > 0 ? namedFormat : formatByHandshake(joining, silent));
         } catch (MemberChangeException e) {
             throw e;
         } catch (GroupMismatchException e) {
@@ -197,6 +203,41 @@ final class RatisGroup implements MemberChange.Group {
                                             ? " was started as a listener: add it as one, or start it as a voter"
                                             : " was started as a voter: start it as a listener, or add it as a voter"))
                             .with("node", self));
+        }
+    }
+
+    /** Returns 0 if the node does not name its newest log format. */
+    private int namedFormat(RaftPeer joining) throws IOException, InterruptedException {
+        try {
+            return node.polls.newestFormat(joining).get();
+        } catch (ExecutionException e) {
+            throw new IOException(Reasons.of(e), e);
+        }
+    }
+
+    /** Release 2.0.0 names no format. It has added log format 2, and is the first without the wire versions below 4. */
+    private int formatByHandshake(RaftPeer joining, String dataAddress) throws IOException, InterruptedException {
+        membership.expect(
+                RaftPeer.newBuilder(joining).setDataStreamAddress(dataAddress).build());
+        try {
+            return fetcher.testHandshake(RaftIds.nodeId(joining)) < 4 ? 1 : 2;
+        } catch (FetchException e) {
+            if (e.kind() == FetchException.Kind.UNSUPPORTED_VERSION) {
+                return 1;
+            }
+            throw new IOException(e.getMessage(), e);
+        }
+    }
+
+    /** Such a node would stop before the first entry of the newer format, and could then hold no file. */
+    private void requireFormat(RaftPeer joining, int newestFormat) throws MemberChangeException {
+        int enabled = manifest.enabledFormat();
+        if (newestFormat < enabled) {
+            String sentence = joining.getId() + " at " + joining.getAddress() + " understands only log format "
+                    + newestFormat + ", but the group has enabled format " + enabled + ": upgrade " + joining.getId();
+            throw rejected(
+                    Kind.NOT_READY,
+                    Code.MEMBER_TOO_OLD.problem(sentence).with("members", List.of(RaftIds.nodeId(joining))));
         }
     }
 

@@ -3,11 +3,13 @@ package io.filereplication.rpc;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.manifest.LogEntries;
 import io.filereplication.status.MemberRequests;
 import io.filereplication.status.proto.StatusProtocol.GroupReplyProto;
 import io.filereplication.status.proto.StatusProtocol.PollProto;
 import io.filereplication.status.proto.StatusProtocol.PollReplyProto;
 import io.filereplication.time.Ticker;
+import io.filereplication.tls.TlsProbe;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -145,6 +147,20 @@ public final class MemberPolls {
         return poll.replies().thenApply(all -> Optional.ofNullable(all.byGroup().get(own.alias)));
     }
 
+    /**
+     * Completes with the newest log format that {@code server} understands, or with 0 if it names none or rejects
+     * polls. Fails if the server is down or silent. Unlike a stale read, a poll reaches a server that waits to be
+     * added.
+     */
+    public CompletableFuture<Integer> newestFormat(RaftPeer server) {
+        return CompletableFuture.completedFuture(PollProto.getDefaultInstance())
+                .thenCompose(empty -> sender.apply(server, empty))
+                .thenApply(PollReplyProto::getNewestFormat)
+                .exceptionallyCompose(failure -> TlsProbe.mayExplain(failure)
+                        ? CompletableFuture.completedFuture(0)
+                        : CompletableFuture.failedFuture(failure));
+    }
+
     private Poll recentPoll(RaftPeer member, ByteString request) {
         Kind kind = new Kind(RaftIds.nodeId(member), member.getAddress(), request);
         Poll next;
@@ -199,6 +215,7 @@ public final class MemberPolls {
         long digest = UUID.nameUUIDFromBytes(reply.build().toByteArray()).getMostSignificantBits();
         return (digest == poll.getKnownDigest() ? reply.clearGroups() : reply)
                 .setDigest(digest)
+                .setNewestFormat(LogEntries.FORMAT)
                 .build();
     }
 

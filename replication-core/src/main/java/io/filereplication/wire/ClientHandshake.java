@@ -69,6 +69,6 @@ public final class ClientHandshake {
                     "The peer chose version " + said.version() + ", which is not the highest common version");
         }
         SessionKeys keys = schedule.sessionKeys(said.version(), hello.nonce(), said.nonce(), said.sessionId());
-        return new ClientSession(secret, keys);
+        return new ClientSession(secret, keys, said.minVersion());
     }
 }

@@ -95,7 +95,7 @@ final class Wired {
     static ClientSession session(int version, SessionId id, SessionKeys keys) {
         Map<MessageKind, SecretKeySpec> same =
                 SessionKeys.KINDS.stream().collect(Collectors.toMap(kind -> kind, keys::key));
-        return new ClientSession(new ClusterSecret("k1", SECRET), new SessionKeys(id, version, same));
+        return new ClientSession(new ClusterSecret("k1", SECRET), new SessionKeys(id, version, same), version);
     }
 
     static ResponseSealer sealer(long counter) {
