@@ -2,6 +2,7 @@ package io.filereplication.cli.backup;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
+import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -235,6 +236,30 @@ class UndoTest {
                         .succeeds()
                         .out())
                 .isEmpty();
+    }
+
+    @Test
+    void aMemberWithoutTheBytesNamesTheFileWhoseAttributesDifferAndRestoresTheOthers() throws Exception {
+        EmbeddedMember n2 = cluster.member("n2");
+        EmbeddedMember filtered = cluster.member("n3");
+        List<EmbeddedMember> all = List.of(n1, n2, filtered);
+        start(n1, all);
+        start(n2, all);
+        cluster.start(filtered.configured(all).setFilter((path, _) -> !path.startsWith("d/excluded")));
+        running.add(filtered);
+        level();
+        List<String> paths = List.of("d/excluded", "d/wanted");
+        paths.forEach(path -> put(path, "good", "version=1"));
+        Map<String, String> before = level();
+        Instant time = nextMillisecond();
+        paths.forEach(path -> put(path, "good", "version=2"));
+
+        Said said = fr(filtered, "", "restore", "d/", "--replace", "--as-of", time);
+
+        assumeFalse(said.err().contains("it was not current between"), "an election has put the member behind");
+        assertThat(said.code()).isEqualTo(NOT_FOUND);
+        assertThat(said.err()).contains("d/excluded");
+        assertThat(level()).containsEntry("d/wanted", before.get("d/wanted"));
     }
 
     @Test
