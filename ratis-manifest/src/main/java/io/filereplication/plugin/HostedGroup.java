@@ -42,7 +42,6 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.util.IOUtils;
 import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -141,7 +140,7 @@ final class HostedGroup implements LocalGroup {
             } else if (failure instanceof RuntimeException unchecked) {
                 throw unchecked;
             }
-            throw IOUtils.asIOException(failure);
+            throw Reasons.asIoException(failure);
         }
     }
 

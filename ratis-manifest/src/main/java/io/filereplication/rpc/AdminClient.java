@@ -4,6 +4,7 @@ import io.filereplication.log.Reasons;
 import io.filereplication.rpc.MemberConnections.AdminCall;
 import io.filereplication.time.Timeouts;
 import java.io.IOException;
+import java.io.InterruptedIOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -35,7 +36,6 @@ import org.apache.ratis.protocol.exceptions.RaftException;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.thirdparty.io.grpc.MethodDescriptor;
-import org.apache.ratis.util.IOUtils;
 import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 
@@ -198,10 +198,10 @@ public final class AdminClient {
         try {
             return reply.get();
         } catch (ExecutionException e) {
-            throw IOUtils.toIOException(e);
-        } catch (InterruptedException e) {
+            throw Reasons.asIoException(e);
+        } catch (InterruptedException _) {
             Thread.currentThread().interrupt();
-            throw IOUtils.toInterruptedIOException("A request to " + server.getId() + " was interrupted", e);
+            throw new InterruptedIOException("A request to " + server.getId() + " was interrupted");
         }
     }
 

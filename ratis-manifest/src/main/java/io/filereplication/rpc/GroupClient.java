@@ -39,7 +39,6 @@ import org.apache.ratis.protocol.exceptions.ServerNotReadyException;
 import org.apache.ratis.protocol.exceptions.StateMachineException;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
-import org.apache.ratis.util.IOUtils;
 import org.apache.ratis.util.JavaUtils;
 import org.jspecify.annotations.Nullable;
 
@@ -201,7 +200,7 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
             try {
                 return reply.get(REPLY_POLL_MILLIS, TimeUnit.MILLISECONDS);
             } catch (ExecutionException e) {
-                throw IOUtils.toIOException(e);
+                throw Reasons.asIoException(e);
             } catch (TimeoutException e) {
                 if (isReplaced.getAsBoolean() || isClosed) {
                     throw new IOException("The leader of group " + group + " has changed before it replied", e);

@@ -1,5 +1,6 @@
 package io.filereplication.log;
 
+import java.io.IOException;
 import java.nio.file.FileSystemException;
 import java.util.ArrayList;
 import java.util.List;
@@ -62,6 +63,12 @@ public final class Reasons {
                 .filter(cause -> !(cause instanceof CompletionException || cause instanceof ExecutionException))
                 .findFirst()
                 .orElse(failure);
+    }
+
+    /** Returns the {@linkplain #unwrap unwrapped} failure if it is an {@link IOException}, and otherwise wraps it. */
+    public static IOException asIoException(Throwable failure) {
+        Throwable cause = unwrap(failure);
+        return cause instanceof IOException io ? io : new IOException(cause);
     }
 
     /** Returns the failure and its causes, the outermost first. */
