@@ -2,6 +2,7 @@ package io.filereplication.setup;
 
 import io.filereplication.shipping.OwnTransfer;
 import java.util.Map;
+import java.util.function.Function;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.netty.NettyConfigKeys;
@@ -9,6 +10,7 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.RaftServerConfigKeys.Log.Appender;
+import org.apache.ratis.server.RaftServerConfigKeys.Read.ReadIndex;
 
 /**
  * A started server and the plugin that it was meant for, and their {@link Rules}. A server that breaks one works until
@@ -53,7 +55,11 @@ public record BuiltServer(
 
     /** The plugin's builder has checked the TLS in its own parameters, and Ratis does not show those of a server. */
     void hasCheckedTls() {
-        if (!isNetworkTrusted && !hooks.isCustomizerUsed() && !hooks.isCustomizerReplaced()) {
+        if (isNetworkTrusted) {
+            return;
+        }
+        ServerPorts.requireNoCredentials(hooks.parameters); // They may have been set after the plugin was built.
+        if (!hooks.isCustomizerUsed() && !hooks.isCustomizerReplaced()) {
             throw new IllegalArgumentException(
                     "The server does not use the plugin's Parameters, so it lacks their TLS: " + SAME_PARAMETERS);
         }
@@ -100,13 +106,17 @@ public record BuiltServer(
     }
 
     void hasSameSettings(Findings findings) {
-        SHARED_SETTINGS.forEach((key, byDefault) -> {
-            boolean ofServer = server.getProperties().getBoolean(key, byDefault);
-            if (ofServer != properties.getBoolean(key, byDefault)) {
-                findings.doubt(key + " is " + ofServer + " in the server, but " + !ofServer + " in the plugin: "
-                        + SAME_PROPERTIES);
-            }
-        });
+        SHARED_SETTINGS.forEach((key, byDefault) -> compare(key, each -> each.getBoolean(key, byDefault), findings));
+        compare(ReadIndex.TYPE_KEY, ReadIndex::type, findings);
+    }
+
+    private void compare(String key, Function<RaftProperties, Object> value, Findings findings) {
+        Object ofServer = value.apply(server.getProperties());
+        Object ofPlugin = value.apply(properties);
+        if (!ofServer.equals(ofPlugin)) {
+            findings.doubt(
+                    key + " is " + ofServer + " in the server, but " + ofPlugin + " in the plugin: " + SAME_PROPERTIES);
+        }
     }
 
     void usesRegistry(Findings findings) {

@@ -17,6 +17,7 @@ public final class Rules {
             requirement(ServerSettings.class, ServerSettings::hasMetrics),
             requirement(ServerSettings.class, ServerSettings::hasDataStream),
             requirement(ServerSettings.class, ServerSettings::confirmsOnlyStoredEntries),
+            requirement(ServerSettings.class, ServerSettings::appliesOnlyCommittedEntries),
             requirement(ServerSettings.class, ServerSettings::hasDistinctPorts),
             requirement(ServerSettings.class, ServerSettings::usesGrpcIfNew),
             requirement(ServerSettings.class, ServerSettings::canShipSnapshots),

@@ -2,6 +2,7 @@ package io.filereplication.setup;
 
 import static io.filereplication.rpc.ServiceAddresses.isOwnPort;
 
+import io.filereplication.tls.SecretTls;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -23,6 +24,7 @@ import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.thirdparty.io.grpc.ServerCredentials;
 import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.apache.ratis.util.NetUtils;
 import org.jspecify.annotations.Nullable;
@@ -32,6 +34,9 @@ public final class ServerPorts {
     /** The settings for the host to listen at, as messages name them. */
     static final String LISTEN_SETTINGS = "node.listen (with setPeer: " + GrpcConfigKeys.Server.HOST_KEY + " and "
             + NettyConfigKeys.DataStream.HOST_KEY + ")";
+
+    /** {@code GrpcConfigKeys.Server.CREDENTIALS_PARAMETER}, which Ratis 3.3.0 lacks. */
+    private static final String CREDENTIALS_PARAMETER = GrpcConfigKeys.Server.PREFIX + ".credentials";
 
     private ServerPorts() {}
 
@@ -111,6 +116,21 @@ public final class ServerPorts {
                 .toList();
     }
 
+    /** Credentials replace the TLS of all gRPC ports, and do not show whether they require a client certificate. */
+    private static boolean hasCredentials(Parameters parameters) {
+        return parameters.get(CREDENTIALS_PARAMETER, ServerCredentials.class) != null;
+    }
+
+    /** Checks that no credentials replace the TLS of gRPC. Call this unless the network is trusted. */
+    static void requireNoCredentials(Parameters parameters) {
+        if (hasCredentials(parameters)) {
+            throw new IllegalArgumentException(
+                    "GrpcConfigKeys.Server.setCredentials replaces the TLS of Ratis's gRPC ports,"
+                            + " and this library cannot check that the credentials require mutual TLS: remove the call, or set "
+                            + SecretTls.INSECURE_NETWORK_KEY + " to true if you protect these ports yourself");
+        }
+    }
+
     /** A port that a server listens on. */
     private record Port(
             String what, String address, @Nullable TlsConf tls) {}
@@ -121,8 +141,7 @@ public final class ServerPorts {
     }
 
     private static List<Port> ports(RaftPeer listening, RaftProperties properties, Parameters parameters) {
-        TlsConf grpc = GrpcConfigKeys.TLS.conf(parameters);
-        TlsConf raft = either(GrpcConfigKeys.Server.tlsConf(parameters), grpc);
+        TlsConf raft = grpcTls(GrpcConfigKeys.Server.tlsConf(parameters), parameters);
         List<Port> ports = new ArrayList<>();
         ports.add(new Port("address", listening.getAddress(), isOnGrpc(properties, parameters) ? raft : null));
         ports.add(new Port(
@@ -130,11 +149,11 @@ public final class ServerPorts {
         int raftPort = NetUtils.createSocketAddr(listening.getAddress()).getPort();
         if (isOwnPort(Admin.port(properties), raftPort)) {
             String address = listenAddress(Admin.host(properties), Admin.port(properties));
-            ports.add(new Port("admin address", address, either(Admin.tlsConf(parameters), grpc)));
+            ports.add(new Port("admin address", address, grpcTls(Admin.tlsConf(parameters), parameters)));
         }
         if (isOwnPort(Client.port(properties), raftPort)) {
             String address = listenAddress(Client.host(properties), Client.port(properties));
-            ports.add(new Port("client address", address, either(Client.tlsConf(parameters), grpc)));
+            ports.add(new Port("client address", address, grpcTls(Client.tlsConf(parameters), parameters)));
         }
         return ports;
     }
@@ -156,8 +175,12 @@ public final class ServerPorts {
         };
     }
 
-    private static @Nullable TlsConf either(@Nullable TlsConf ofPort, @Nullable TlsConf otherwise) {
-        return ofPort != null ? ofPort : otherwise;
+    /** Returns the TLS that a gRPC port is known to have. */
+    private static @Nullable TlsConf grpcTls(@Nullable TlsConf ofPort, Parameters parameters) {
+        if (hasCredentials(parameters)) {
+            return null;
+        }
+        return ofPort != null ? ofPort : GrpcConfigKeys.TLS.conf(parameters);
     }
 
     /**

@@ -14,6 +14,7 @@ import org.apache.ratis.metrics.MetricRegistries;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.RaftServerConfigKeys.Read.ReadIndex;
 
 /**
  * The settings that the plugin's builder got, and their {@link Rules}.
@@ -88,6 +89,18 @@ public record ServerSettings(
         }
     }
 
+    /**
+     * Checks that followers apply only committed entries. A leader sends its read index as its commit index, and the
+     * replied index of a new leader starts at its first entry, before that is committed (RATIS-2914).
+     */
+    void appliesOnlyCommittedEntries() {
+        if (ReadIndex.type(properties) == ReadIndex.Type.REPLIED_INDEX) {
+            throw new IllegalArgumentException(ReadIndex.TYPE_KEY
+                    + " is REPLIED_INDEX, but then a follower may apply log entries that are never committed:"
+                    + " leave the setting out, or set it to APPLIED_INDEX");
+        }
+    }
+
     void hasDistinctPorts() {
         ServerPorts.requireDistinct(properties, parameters);
     }
@@ -130,8 +143,12 @@ public record ServerSettings(
      * application, because that would lock out the application's own clients.
      */
     void protectsItsPorts() {
+        if (isNetworkTrusted) {
+            return;
+        }
+        ServerPorts.requireNoCredentials(parameters);
         List<String> exposed = ServerPorts.exposed(properties, parameters);
-        if (hasSecretTls || isNetworkTrusted || exposed.isEmpty()) {
+        if (hasSecretTls || exposed.isEmpty()) {
             return;
         }
         throw new IllegalArgumentException(

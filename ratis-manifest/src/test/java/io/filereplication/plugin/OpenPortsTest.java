@@ -4,6 +4,7 @@ import static io.filereplication.plugin.FileReplicationConfigKeys.INSECURE_NETWO
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assumptions.assumeThat;
 
 import io.filereplication.setup.CertificateBundle;
 import io.filereplication.testing.FreePorts;
@@ -30,6 +31,7 @@ import org.apache.ratis.security.TlsConf.CertificatesConf;
 import org.apache.ratis.security.TlsConf.PrivateKeyConf;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.thirdparty.io.grpc.InsecureServerCredentials;
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.JdkSslContext;
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslProvider;
 import org.apache.ratis.util.NettyUtils;
@@ -224,6 +226,62 @@ class OpenPortsTest {
         assertThatIllegalArgumentException()
                 .isThrownBy(() -> plugin.start(server))
                 .withMessageContainingAll("TLS", "setParameters(parameters)");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"node", "tlsFromSecret", "TlsConf"})
+    void credentialsThatReplaceTheTlsNeedATrustedNetwork(String way) throws Exception {
+        Parameters parameters = way.equals("TlsConf") ? certificates("default stream") : new Parameters();
+        setOpenCredentials(parameters);
+        FileReplicationServer.Builder server =
+                member.builder(group).setProperties(untrusted).setParameters(parameters);
+
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> {
+                    var _ = switch (way) {
+                        case "node" ->
+                            cluster.build(member.nodeBuilder(group)
+                                    .setProperties(new RaftProperties())
+                                    .setParameters(parameters));
+                        case "TlsConf" -> cluster.build(server);
+                        default -> cluster.build(server.configurePlugin(options -> options.tlsFromSecret()));
+                    };
+                })
+                .withMessageContainingAll("setCredentials", INSECURE_NETWORK_KEY);
+    }
+
+    @Test
+    void credentialsThatAreSetAfterTheBuildOfThePluginFailItsStart() throws Exception {
+        Parameters parameters = new Parameters();
+        FileReplicationPlugin plugin = cluster.closeLater(
+                member.pluginBuilder(untrusted, parameters).tlsFromSecret().build());
+        setOpenCredentials(parameters);
+        RaftServer server =
+                cluster.start(member.ratisBuilder(untrusted, parameters, plugin.registry(_ -> new BaseStateMachine()))
+                        .setGroup(group));
+
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> plugin.start(server))
+                .withMessageContainingAll("setCredentials", INSECURE_NETWORK_KEY);
+    }
+
+    @Test
+    void aServerWithCredentialsInATrustedNetworkCountsAsUnprotected() throws Exception {
+        Parameters parameters = new Parameters();
+        setOpenCredentials(parameters);
+
+        FileReplicationServer server = cluster.start(
+                member.builder(group).setParameters(parameters).configurePlugin(options -> options.tlsFromSecret()));
+
+        assertThat(listGroups(new Parameters())).contains(cluster.id());
+        assertThat(server.plugin().prometheusMetrics()).containsPattern("network_unprotected\\S* 1\n");
+    }
+
+    private static void setOpenCredentials(Parameters parameters) {
+        assumeThat(RaftServer.class.getPackage().getImplementationVersion())
+                .as("Ratis 3.3.0 has no credentials")
+                .isNotEqualTo("3.3.0");
+        GrpcConfigKeys.Server.setCredentials(parameters, InsecureServerCredentials.create());
     }
 
     private void assertNeedsTheSecret(FileReplicationPlugin plugin) throws IOException {

@@ -48,8 +48,8 @@ class RatisSettingsTest {
             harmless raft.server.read.leader.lease.timeout.ratio: we send only stale reads
             harmless raft.server.read.leader.heartbeat-check.enabled: we send only stale reads
             harmless raft.server.read.read-after-write-consistent.write-index-cache.expiry-time: we send only stale reads
-            harmless raft.server.read.read-index.type: can delay the reply to a write by one interval
-            harmless raft.server.read.read-index.replied-index.batch-interval: can delay the reply to a write by one interval
+            rejected raft.server.read.read-index.type: if it is REPLIED_INDEX, with which followers apply uncommitted entries
+            harmless raft.server.read.read-index.replied-index.batch-interval: only REPLIED_INDEX reads it
             harmless raft.server.write.element-limit: each node has one entry in flight, and repeats a rejected one
             adapted  raft.server.write.byte-limit: limits a change; ReplicationSettings rejects a tiny one
             adapted  raft.server.log.queue.byte-limit: limits a change; ReplicationSettings rejects a tiny one
