@@ -13,12 +13,12 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
 
       # Without a cache, no file of another run gets into a release.
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: 25
@@ -54,7 +54,7 @@ jobs:
         run: mvn -B -ntp -Plibrary,release,publish clean verify
 
       - name: Keep the bundle with this run
-        uses: actions/upload-artifact@v6
+        uses: actions/upload-artifact@v7
         with:
           name: unpack-to-get-the-bundle
           path: target/*-bundle.zip
