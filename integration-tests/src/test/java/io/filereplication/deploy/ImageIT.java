@@ -116,7 +116,10 @@ class ImageIT {
         String output = Files.readString(said);
         assertThat(ended).as(output).isTrue();
         assertThat(process.exitValue()).as(output).isZero();
-        assertThat(output).contains("files-0 has stopped").doesNotContain("the cache cannot be written");
+        assertThat(output)
+                .contains("files-0 has stopped")
+                .containsPattern("Wrote .*\\.aot")
+                .doesNotContain("the cache cannot be written", "WARNING: ", "[aot");
     }
 
     /** The arguments of the container for a group of one node, whose address is not its name. */
