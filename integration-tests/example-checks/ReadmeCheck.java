@@ -2,8 +2,10 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.PathMatcher;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.HashMap;
@@ -12,6 +14,7 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /**
  * Runs the commands of the README in the current directory as they are written, but with free ports. .ci/example starts
@@ -32,12 +35,15 @@ public final class ReadmeCheck {
     /** .ci/example has installed the library in a temporary repository instead. */
     private static final String INSTALL = "mvn -B -ntp -q -Plibrary install";
 
+    /** Java's own warnings, and those of java.util.logging. The lines of SLF4J have WARN. */
+    private static final String WARNING = "WARNING: ";
+
     private static final Pattern PORT = Pattern.compile("\\b[678]0\\d\\d\\b");
     private static final String PRELUDE = """
             set -euo pipefail
             export SERVER_PORT=8080 # Spring's default
             curl() { command curl --silent --show-error --fail --noproxy '*' --max-time 120 "$@"; }
-            fr() { java -jar "$FR_JAR" "$@"; }
+            fr() { java --sun-misc-unsafe-memory-access=allow -jar "$FR_JAR" "$@"; } # as bin/fr
             """;
 
     private final Path directory = Files.createTempDirectory(Path.of("..").toRealPath(), "readme");
@@ -70,6 +76,22 @@ public final class ReadmeCheck {
         }
         if (!responses.toString().contains(expected)) {
             throw new AssertionError("The README's requests have not printed " + expected + ", but:\n" + responses);
+        }
+        requireNoWarnings();
+    }
+
+    /** Reads the output of all commands, and the logs of the demo's servers. */
+    private void requireNoWarnings() throws IOException {
+        PathMatcher ofDemo = directory.getFileSystem().getPathMatcher("glob:target/cluster*/*.log");
+        try (Stream<Path> outputs =
+                        Files.list(directory).filter(file -> file.toString().endsWith(".log"));
+                Stream<Path> logs = Files.walk(Path.of("target"), 2).filter(ofDemo::matches)) {
+            for (Path log : Stream.concat(outputs, logs).toList()) {
+                String text = Files.readString(log, StandardCharsets.ISO_8859_1);
+                if (text.contains(WARNING)) {
+                    throw new AssertionError("Java has warned in " + log + ":\n" + text);
+                }
+            }
         }
     }
 

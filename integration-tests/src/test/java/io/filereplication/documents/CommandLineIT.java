@@ -53,7 +53,9 @@ class CommandLineIT {
             assertThat(cluster.resolve("n3/files/notes/second.txt")).hasContent("a second file");
             assertThat(cluster.resolve("n3/files/parts")).doesNotExist();
             for (String node : List.of("n1", "n2", "n3")) {
-                assertThat(Files.readString(cluster.resolve(node + "/log"))).endsWith(node + " has stopped\n");
+                assertThat(Files.readString(cluster.resolve(node + "/log")))
+                        .endsWith(node + " has stopped\n")
+                        .doesNotContain("WARNING: ");
                 assertThat(cluster.resolve(node + "/control.socket")).doesNotExist();
             }
         }

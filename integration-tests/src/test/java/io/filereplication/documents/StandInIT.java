@@ -68,6 +68,7 @@ class StandInIT {
                         .isTrue();
             }
 
+            assertThat(retired.home.resolve("output")).content().doesNotContain("WARNING: ");
             next.put("later");
             await().atMost(TIMEOUT)
                     .untilAsserted(() -> assertThat(next.file("stranded")).hasContent("stranded"));
@@ -84,7 +85,8 @@ class StandInIT {
                 .replace("6001", Integer.toString(retired.raftPort))
                 .replace("6002", Integer.toString(retired.dataPort));
         Files.writeString(retired.home.resolve("StandIn.java"), program);
-        return new ProcessBuilder(Jvm.command("StandIn.java"))
+        String options = Documents.read("docs/runbook.md").split("run `java | -cp lib/file-replication.jar", -1)[1];
+        return new ProcessBuilder(Jvm.command((options + " StandIn.java").split(" ", -1)))
                 .directory(retired.home.toFile())
                 .redirectErrorStream(true)
                 .redirectOutput(retired.home.resolve("output").toFile())

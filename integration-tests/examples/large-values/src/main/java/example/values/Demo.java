@@ -106,6 +106,7 @@ public final class Demo {
             command.add(System.getProperty("java.home") + "/bin/java");
             command.add("-XX:TieredStopAtLevel=1"); // starts faster
             command.add("-XX:+ExitOnOutOfMemoryError");
+            command.addAll(List.of("--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow"));
             command.add("-Dsweep.seconds=10");
             command.addAll(List.of("-cp", System.getProperty("java.class.path"), ValueServer.class.getName()));
             command.addAll(List.of(id, directory.resolve(id).toString(), "" + httpPort, "" + dataPort));

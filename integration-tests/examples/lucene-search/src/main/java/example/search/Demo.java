@@ -114,6 +114,7 @@ public final class Demo {
             command.add(System.getProperty("java.home") + "/bin/java");
             command.add("-XX:TieredStopAtLevel=1"); // starts faster
             command.add("-XX:+ExitOnOutOfMemoryError");
+            command.addAll(List.of("--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow"));
             command.addAll(List.of("-cp", System.getProperty("java.class.path"), SearchServer.class.getName()));
             command.addAll(List.of(id, directory.resolve(id).toString(), "" + httpPort, "" + dataPort));
             members.forEach(peer -> command.add(peer.id + "=127.0.0.1:" + peer.raftPort));

@@ -143,6 +143,7 @@ public final class Demo {
             command.add(System.getProperty("java.home") + "/bin/java");
             command.addAll(List.of("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")); // starts faster
             command.add("-XX:+ExitOnOutOfMemoryError");
+            command.addAll(List.of("--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow"));
             command.add("-Djava.io.tmpdir=" + scratch); // a killed process leaves DuckDB's native library there
             command.addAll(List.of("-cp", System.getProperty("java.class.path"), StoreServer.class.getName()));
             command.add(home.toString());

@@ -193,6 +193,7 @@ public final class Demo {
             command.add(System.getProperty("java.home") + "/bin/java");
             command.add("-XX:TieredStopAtLevel=1"); // starts faster
             command.add("-XX:+ExitOnOutOfMemoryError");
+            command.addAll(List.of("--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow"));
             command.add("-Djava.io.tmpdir=" + home); // a killed process leaves RocksDB's native library there
             command.addAll(List.of("-cp", System.getProperty("java.class.path"), FreezingServer.class.getName()));
             command.addAll(List.of(name, home.toString(), "" + httpPort));

@@ -70,6 +70,8 @@ final class Cluster implements AutoCloseable {
             List<String> command = new ArrayList<>(List.of(
                     System.getProperty("java.home") + "/bin/java",
                     "-XX:+ExitOnOutOfMemoryError",
+                    "--enable-native-access=ALL-UNNAMED",
+                    "--sun-misc-unsafe-memory-access=allow",
                     "-XX:TieredStopAtLevel=1", // starts faster
                     "-XX:+UseSerialGC",
                     "-Djava.io.tmpdir=" + directory.toAbsolutePath(), // Tomcat leaves its directories there
