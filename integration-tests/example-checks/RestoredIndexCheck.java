@@ -63,7 +63,7 @@ public final class RestoredIndexCheck {
     }
 
     private static void requireHits(Searcher searcher, String... ids) throws Exception {
-        List<String> found = searcher.search(new MatchAllDocsQuery(), 100);
+        List<String> found = searcher.search(MatchAllDocsQuery.INSTANCE, 100);
         if (!Set.copyOf(found).equals(Set.of(ids))) {
             throw new AssertionError("Expected " + List.of(ids) + ", but found " + found);
         }

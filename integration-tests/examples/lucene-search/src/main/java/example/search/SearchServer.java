@@ -19,6 +19,8 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.Executors;
+import java.util.logging.Level;
+import java.util.logging.Logger;
 import org.apache.lucene.analysis.standard.StandardAnalyzer;
 import org.apache.lucene.search.BooleanClause;
 import org.apache.lucene.search.Query;
@@ -45,6 +47,8 @@ public final class SearchServer {
     private static final int MAX_DOCUMENT_BYTES = 16 << 20;
     /** Splits a search into words in the same way as the indexer splits a document. */
     private static final QueryBuilder QUERIES = new QueryBuilder(new StandardAnalyzer());
+    /** Lucene would advise the module jdk.incubator.vector, which is optional, and of which Java warns in turn. */
+    private static final Logger VECTOR_ADVICE = Logger.getLogger("org.apache.lucene.internal.vectorization");
 
     private final ReplicatedGroup group;
     private final Path home;
@@ -62,6 +66,7 @@ public final class SearchServer {
         if (args.length < 5) {
             throw new IllegalArgumentException("Usage: SearchServer ID DIRECTORY HTTP_PORT DATA_PORT ID=HOST:PORT...");
         }
+        VECTOR_ADVICE.setLevel(Level.SEVERE);
         RaftPeerId id = RaftPeerId.valueOf(args[0]);
         Path home = Path.of(args[1]);
         // HttpServer disconnects a client that needs more seconds than these to send a request or to get the response.
