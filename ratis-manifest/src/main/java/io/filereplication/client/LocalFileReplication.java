@@ -50,6 +50,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.ObjLongConsumer;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -577,6 +578,16 @@ public final class LocalFileReplication extends Writes {
                 each.accept(path);
             }
         });
+    }
+
+    /** See {@link LocalFiles#isDirectory}. */
+    public boolean isDirectory(FilePath path) throws StorageException {
+        return store.isDirectory(path);
+    }
+
+    /** See {@link LocalFiles#foreignFiles}. */
+    public void foreignFiles(ObjLongConsumer<String> visitor) throws StorageException {
+        store.foreignFiles(visitor);
     }
 
     /**

@@ -136,6 +136,44 @@ class ScriptedCommandsTest {
     }
 
     @Test
+    void registerFailsForADirectoryThatDoesNotExist() throws IOException {
+        place("typos/a");
+        Files.createDirectories(home.resolve("files/vacant/below"));
+
+        assertFails(fr("register", "typo/"), ExitCode.NOT_FOUND, "no directory typo/ ");
+        assertFails(fr("register", "vacant/typo/"), ExitCode.NOT_FOUND, "no directory vacant/typo/ ");
+        assertFails(fr("register", "typos/a/"), ExitCode.NOT_FOUND, "no directory typos/a/ ");
+        fr("register", "vacant/").succeeds();
+        fr("register", "vacant/below/").succeeds();
+        fr("register", "typos/").succeeds();
+        fr("register", "typos/").succeeds();
+    }
+
+    @Test
+    void verifyListsTheFilesOfOtherProgramsThatLostTheirPathsUntilTheyAreDeleted() throws IOException {
+        place("occupied/a");
+        put("occupied/a", "registered");
+        fr("catch-up").succeeds();
+
+        Said verified = fr("verify").succeeds();
+
+        assertThat(verified.out()).contains("; 1 foreign with 10 B");
+        List<String> findings = verified.out()
+                .lines()
+                .filter(line -> line.endsWith(": foreign"))
+                .toList();
+        assertThat(findings).singleElement().asString().startsWith(".filereplication/kept/foreign-");
+        assertThat(fr("verify", "--json").succeeds().out()).contains("\"foreign\":1", "\"foreign_bytes\":10");
+        assertFails(fr("verify", "mistyped/"), ExitCode.NOT_FOUND, "no file whose path begins");
+        Path file = home.resolve("files").resolve(findings.getFirst().replace(": foreign", ""));
+        assertThat(file).hasContent("occupied/a");
+
+        Files.delete(file);
+
+        assertThat(fr("verify").succeeds().out()).doesNotContain("foreign");
+    }
+
+    @Test
     void anEmptyPipeReplacesNoFileThatHasBytes() throws Exception {
         put("dump", "rows");
         Path pipe = pipe("pipe");

@@ -464,7 +464,10 @@ final class Checks {
     /** A file with these bytes has lost its name in {@code kept/}. That destroys it, unless its path shows it. */
     void keptFileDeleted(SimulatedNode node, String name, byte[] bytes) {
         if (name.startsWith(FOREIGN)) {
-            violated(node, "a file that somebody else wrote was deleted: " + name);
+            Sha256 content = world.book().digestOfKnown(bytes);
+            if (content == null || !name.startsWith(FOREIGN + content.hex())) {
+                violated(node, "a file that somebody else wrote was deleted, and was no duplicate: " + name);
+            }
             return;
         }
         Sha256 digest = world.book().digestOfKnown(bytes);

@@ -24,6 +24,7 @@ import java.util.UUID;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
+import java.util.function.ObjLongConsumer;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -69,6 +70,16 @@ class ForwardingFiles implements LocalFiles {
     @Override
     public boolean exists(FilePath path) throws StorageException {
         return files.exists(path);
+    }
+
+    @Override
+    public boolean isDirectory(FilePath path) throws StorageException {
+        return files.isDirectory(path);
+    }
+
+    @Override
+    public void foreignFiles(ObjLongConsumer<String> visitor) throws StorageException {
+        files.foreignFiles(visitor);
     }
 
     @Override

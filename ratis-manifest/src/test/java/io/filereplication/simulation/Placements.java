@@ -161,7 +161,7 @@ final class Placements {
         }
     }
 
-    /** The store never deletes a foreign file. {@link Ending} checks that all other kept files expire. */
+    /** A foreign file stays unless it is a duplicate. {@link Ending} checks that all other kept files expire. */
     private void requireNoForeignFile(SimulatedNode node) {
         List<String> foreign = node.disk().ownNames("kept").stream()
                 .filter(name -> name.startsWith(Names.FOREIGN))

@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Set;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -30,8 +31,8 @@ public final class Names {
     /** Prefix of the parts of S3's multipart uploads. */
     public static final String S3_PARTS = FilePath.HIDDEN_PREFIX + "s3/parts/";
     /**
-     * Prefix of a kept file that another program wrote. Such a file was in the way of a registered one, and is never
-     * deleted.
+     * Prefix of a kept file that another program wrote. Such a file was in the way of a registered one, and is deleted
+     * only if the two are equal.
      */
     public static final String FOREIGN = "foreign-";
 
@@ -41,6 +42,7 @@ public final class Names {
 
     private static final Pattern IN_PARTIAL = Pattern.compile(CONTENT + "|(put|copy)-[0-9]+");
     private static final Pattern IN_KEPT = Pattern.compile(CONTENT + "|" + FOREIGN + ".*");
+    private static final Pattern WITH_SUCCESSOR = Pattern.compile(FOREIGN + "([0-9a-f]{64})-.*");
     private static final Pattern IN_DIGESTS = Pattern.compile("[0-9a-f]{64}");
 
     /**
@@ -73,6 +75,21 @@ public final class Names {
     /** The name of the entry's content in {@code kept/} and {@code partial/}. */
     public static String of(FileEntry entry) {
         return of(entry.path(), entry.sha256());
+    }
+
+    /**
+     * The name of a foreign file in {@code kept/}.
+     *
+     * @param successor the digest of the registered file that takes its path, or null if the two cannot be equal
+     */
+    public static String ofForeign(long inode, @Nullable Sha256 successor) {
+        return FOREIGN + (successor == null ? "" : successor.hex() + "-") + Long.toHexString(inode);
+    }
+
+    /** Returns the digest that {@link #ofForeign} has put into the name, or null. */
+    public static @Nullable Sha256 successorOf(String name) {
+        Matcher matcher = WITH_SUCCESSOR.matcher(name);
+        return matcher.matches() ? Sha256.parse(matcher.group(1)) : null;
     }
 
     /**

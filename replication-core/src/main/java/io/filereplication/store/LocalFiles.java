@@ -11,6 +11,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.UUID;
 import java.util.function.Consumer;
+import java.util.function.ObjLongConsumer;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -41,6 +42,15 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
 
     /** Checks on the disk if there is a file at {@code path}, with any content. */
     boolean exists(FilePath path) throws StorageException;
+
+    /** Checks on the disk if there is a directory at {@code path}. A link to a directory does not count. */
+    boolean isDirectory(FilePath path) throws StorageException;
+
+    /**
+     * Lists the files of other programs that have lost their paths to registered files, and are still in {@code kept/}.
+     * The visitor gets each name below the storage root, and the size.
+     */
+    void foreignFiles(ObjLongConsumer<String> visitor) throws StorageException;
 
     /** Returns true while a put, copy or registration on this node has not ended. Never blocks. */
     boolean isPutting();

@@ -57,6 +57,7 @@ final class Publisher {
     private final Reuse reuse;
     private final Leftovers leftovers;
     private final ChangedAttributes attributes;
+    private final Duplicates duplicates;
     private final NodeLog log;
     private final Lock switching;
     /** The last failure to remove the file of a path. */
@@ -67,7 +68,8 @@ final class Publisher {
             ContentInspector contents,
             Reuse reuse,
             Leftovers leftovers,
-            ChangedAttributes attributes) {
+            ChangedAttributes attributes,
+            Duplicates duplicates) {
         this.parts = parts;
         this.wanted = parts.host().wanted();
         this.disk = parts.disk();
@@ -81,6 +83,7 @@ final class Publisher {
         this.reuse = reuse;
         this.leftovers = leftovers;
         this.attributes = attributes;
+        this.duplicates = duplicates;
     }
 
     /** See {@link PullStore#publish}. */
@@ -322,6 +325,9 @@ final class Publisher {
         parts.announce(effect);
         taken.forEach(path -> noteRemoval(path, fileSwitch.refusal(path)));
         parts.collector().switched(effect);
+        if (fileSwitch.mayHaveKeptDuplicate()) {
+            duplicates.deleteSoon();
+        }
         return removed;
     }
 

@@ -589,8 +589,10 @@ final class Puts {
         private boolean hasSameBytes(String place, Hashed hashed) throws StorageException, InterruptedException {
             Sha256 content = hashed.digests().whole();
             try (Disk.Reader in = disk.read(place)) {
-                return in != null
-                        && in.stamp().sizeBytes() == hashed.stamp().sizeBytes()
+                if (in == null) {
+                    return true; // it has just been deleted as a duplicate
+                }
+                return in.stamp().sizeBytes() == hashed.stamp().sizeBytes()
                         && hasher.hash(place, in, 0).digests().whole().equals(content);
             }
         }

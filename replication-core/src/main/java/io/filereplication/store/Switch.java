@@ -2,6 +2,7 @@ package io.filereplication.store;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.Disk.Seen;
@@ -166,6 +167,16 @@ final class Switch {
         @Nullable
         FilePath path() {
             return ours == null ? null : ours.path();
+        }
+
+        /** Returns the successor's digest if this is another program's file of the same size, and otherwise null. */
+        @Nullable
+        Sha256 mayDuplicate() {
+            if (ours != null || successor == null) {
+                return null;
+            }
+            FileEntry entry = successor.entry();
+            return entry.sizeBytes() == seen.stamp().sizeBytes() ? entry.sha256() : null;
         }
 
         Kept.Trust trust() {
@@ -477,6 +488,11 @@ final class Switch {
                 published, replaced, vacated.stream().map(PublishedFile::entry).toList());
     }
 
+    /** Returns true if {@link #run} has left work for {@link Duplicates}. */
+    boolean mayHaveKeptDuplicate() {
+        return old.values().stream().anyMatch(file -> file.mayDuplicate() != null);
+    }
+
     /** The reason why the old file at the path could not be removed, or null. */
     @Nullable
     StorageException refusal(FilePath path) {
@@ -566,7 +582,9 @@ final class Switch {
 
     private void keepOldFiles(boolean isRepeated) throws StorageException {
         for (Old file : old.values()) {
-            String keptName = file.ours == null ? kept.freeName(file.seen.stamp()) : Names.of(file.ours.entry());
+            String keptName = file.ours == null
+                    ? kept.freeName(file.seen.stamp(), file.mayDuplicate())
+                    : Names.of(file.ours.entry());
             if (file.ours == null && file.successor != null) {
                 // Before the rename, because the program that wrote the file may register its path at any moment.
                 kept.displaced(file.successor, keptName);
@@ -582,7 +600,13 @@ final class Switch {
                 }
                 file.moveTo = keptName;
             }
-            if (file.ours == null) {
+            if (file.mayDuplicate() != null) {
+                log.info(
+                        LOG,
+                        "{} was not written by this node: it is kept as {}, unless it equals the registered file",
+                        file.name,
+                        Names.inKept(keptName));
+            } else if (file.ours == null) {
                 log.warn(
                         LOG,
                         "{} was not written by this node and blocks a registered file: it is kept as {}/{}",

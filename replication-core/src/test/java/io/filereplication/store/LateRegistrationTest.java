@@ -78,7 +78,9 @@ final class LateRegistrationTest {
 
     @Test
     void aRegistrationDoesNotTakeOtherBytesOfTheSameSize() throws Exception {
-        fixture.pull(store, A.value(), bytes("OF THE PROGRAM"), 2);
+        long inode = disk.inode(A);
+        FileEntry other = fixture.pull(store, A.value(), bytes("OF THE PROGRAM"), 2);
+        keptName = Names.inKept(Names.ofForeign(inode, other.sha256()));
 
         assertRegistrationFails();
     }
@@ -87,7 +89,17 @@ final class LateRegistrationTest {
     @Test
     void aRegistrationSucceedsIfTheFileOfAnotherMemberHasTheSameBytes() throws Exception {
         fixture.pull(store, A.value(), OF_PROGRAM, 2);
-        assertThat(disk.bytes(keptName)).isEqualTo(OF_PROGRAM);
+
+        assertRegisters(OF_PROGRAM);
+    }
+
+    @Test
+    void aRegistrationSucceedsWhileTheEqualFileOfTheProgramIsStillKept() throws Exception {
+        fixture.scheduler.executeWith(_ -> {});
+        long inode = disk.inode(A);
+        FileEntry other = fixture.pull(store, A.value(), OF_PROGRAM, 2);
+        assertThat(disk.bytes(Names.inKept(Names.ofForeign(inode, other.sha256()))))
+                .isEqualTo(OF_PROGRAM);
 
         assertRegisters(OF_PROGRAM);
     }

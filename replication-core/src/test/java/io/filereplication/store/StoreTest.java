@@ -373,7 +373,6 @@ final class StoreTest {
         assertThat(store.published(FilePath.of("x/y/z"))).isNull();
     }
 
-    /** A file of another program is never deleted. */
     @Test
     void preservesAnotherProgramsFileThatOccupiedARegisteredPath() throws Exception {
         disk.place(A, bytes("somebody's"));

@@ -19,7 +19,7 @@ import picocli.CommandLine.Parameters;
         name = "register",
         description = {
             "Registers files that are already in the node's storage root, without copying them. Each file is a separate change.",
-            "Registered paths are skipped, so you can repeat an interrupted command. The files become read-only under all their hard links. The exit code is 3 if a file could not be registered, or if a PATH without a final '/' has no file.",
+            "Registered paths are skipped, so you can repeat an interrupted command. The files become read-only under all their hard links. The exit code is 3 if a file could not be registered, if PATH does not exist, or if a PATH without a final '/' has no file.",
             "The node's user must be able to link, replace and delete the files."
         })
 public final class RegisterCommand extends ControlCommand {

@@ -4,6 +4,7 @@ import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Names;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
@@ -60,9 +61,11 @@ record RegisterRequest(ReplicatedGroup group, Conversation conversation) {
             }
         }
         long failed = result.failed();
-        if (request.getIsName() && failed == 0 && !isRegistered(prefix)) {
-            throw ExitCode.NOT_FOUND.because("There is no file or directory " + prefix
-                    + " to register: give its whole path, relative to the node's storage root");
+        if (failed == 0 && request.getIsName() && !isRegistered(prefix)) {
+            throw notFound("file or directory " + prefix);
+        }
+        if (failed == 0 && prefix.endsWith("/") && !isDirectory(prefix)) {
+            throw notFound("directory " + prefix);
         }
         return Conversation.done(
                 failed == 0 ? ExitCode.OK : ExitCode.NOT_FOUND,
@@ -74,8 +77,21 @@ record RegisterRequest(ReplicatedGroup group, Conversation conversation) {
         return found.startsWith(name) && !(found + "/").startsWith(name + "/");
     }
 
+    private static CommandFailure notFound(String name) {
+        return ExitCode.NOT_FOUND.because(
+                "There is no " + name + " to register: give its whole path, relative to the node's storage root");
+    }
+
     private boolean isRegistered(String name) {
-        return group.manifest().get(FilePath.of(name)) != null
-                || !group.manifest().page(name + "/", null, 1).isEmpty();
+        return group.manifest().get(FilePath.of(name)) != null || hasRegisteredFiles(name + "/");
+    }
+
+    /** A directory with registered files counts even if this node's filter excludes them all. */
+    private boolean isDirectory(String prefix) throws StorageException {
+        return hasRegisteredFiles(prefix) || group.localFiles().isDirectory(FilePath.of(Names.directoryOf(prefix)));
+    }
+
+    private boolean hasRegisteredFiles(String prefix) {
+        return !group.manifest().page(prefix, null, 1).isEmpty();
     }
 }

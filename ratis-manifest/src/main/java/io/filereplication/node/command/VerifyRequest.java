@@ -28,14 +28,14 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
  * Verifies the registered files on this node's disk, one at a time. Pulls damaged and missing files again, waits for
- * them, and reports unregistered files. Removes nothing. Used once.
+ * them, and reports unregistered and foreign files. Removes nothing. Used once.
  */
 final class VerifyRequest {
     private static final int PAGE = 256;
     /** Maximum number of repairs to wait for. Further ones are counted as remaining. */
     private static final int MAX_REPAIRS = 10_000;
 
-    /** Maximum number of unregistered files to list. Further ones are only counted. */
+    /** Maximum number of unregistered files to list, and also of foreign files. Further ones are only counted. */
     private static final int MAX_UNREGISTERED = 10_000;
 
     private final ReplicatedGroup group;
@@ -50,6 +50,8 @@ final class VerifyRequest {
     private long repaired;
     private long beyond;
     private long unregistered;
+    private long foreign;
+    private long foreignBytes;
 
     VerifyRequest(ReplicatedGroup group, Conversation conversation, VerifyProto request) {
         this.group = group;
@@ -63,6 +65,9 @@ final class VerifyRequest {
         }
         hash();
         findUnregistered();
+        if (request.getPrefix().isEmpty()) { // the former paths of foreign files are unknown
+            findForeign();
+        }
         awaitRepairs();
         return result();
     }
@@ -176,6 +181,20 @@ final class VerifyRequest {
         }
     }
 
+    private void findForeign() throws StorageException, IOException {
+        List<String> named = new ArrayList<>();
+        group.localFiles().foreignFiles((name, sizeBytes) -> {
+            foreign++;
+            foreignBytes += sizeBytes;
+            if (named.size() < MAX_UNREGISTERED) {
+                named.add(name);
+            }
+        });
+        for (String name : named) {
+            conversation.finding(ByteString.copyFromUtf8(name), "foreign");
+        }
+    }
+
     private void awaitRepairs() throws IOException, InterruptedException {
         long wanted = repairs.size();
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
@@ -216,6 +235,10 @@ final class VerifyRequest {
         totals.put("repaired", repaired);
         totals.put("remaining", remaining);
         totals.put("unregistered", unregistered);
+        if (foreign > 0) {
+            totals.put("foreign", foreign);
+            totals.put("foreign_bytes", foreignBytes);
+        }
         return Conversation.done(remaining == 0 ? ExitCode.OK : ExitCode.NOT_WELL, totals);
     }
 }
