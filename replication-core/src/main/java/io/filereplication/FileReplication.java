@@ -267,6 +267,10 @@ public interface FileReplication {
      * changes. Blocks until the files of that index are on this node. This node fetches them even if later changes
      * replace them, so writers need not pause.
      *
+     * <p>After a restart, the first view waits for a leader. After 10 s without one, a member whose files are exactly
+     * those of its own log makes a view of these files. That view can be older than one before the restart. A node
+     * makes no such view while it joins, if it knows of its removal, or if its storage root is in doubt.
+     *
      * <p>The files are read-only, and {@code directory} gets the group and the access bits of the storage root. Deleted
      * files use disk space until you delete the directory. This node goes on publishing files while it makes the links.
      *
@@ -275,7 +279,7 @@ public interface FileReplication {
      *
      * @param directory must not exist yet; outside the storage root, on the same mount
      * @throws StorageException of the kind {@link StorageException.Kind#BUSY} if, after {@code timeout}, a file is
-     *     missing, this node has not reached a leader since its start, or it has unregistered files of another history
+     *     missing, this node still needs a leader after its start, or it has unregistered files of another history
      */
     View view(String prefix, Path directory, Duration timeout) throws StorageException, InterruptedException;
 

@@ -28,7 +28,8 @@ import java.time.Duration;
  * names the cause. Files that stay open or mapped after their lease keep their space, so close them when views stall.
  * Only on Linux does the node see such files, and keep the last view.
  *
- * <p>Views do not survive a restart, and the node makes the first one only after it has reached a leader.
+ * <p>Views do not survive a restart. A member that has all its files makes the first one even
+ * {@linkplain FileReplication#view without a quorum}, after 10 s. That view can be older than one before the restart.
  *
  * <p><b>Costs:</b> the node keeps up to four directories for reuse, named {@code spare-NUMBER}, in which it links only
  * the changed files. Without a spare, the next view links every file. A full disk drops the spares. After each view but

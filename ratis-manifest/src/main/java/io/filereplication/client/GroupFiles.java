@@ -42,6 +42,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
@@ -98,12 +99,14 @@ public final class GroupFiles {
      * This node's end of the Raft log.
      *
      * @param barrier see {@link ReadBarrier#await}
+     * @param isCutOff true if this node has replayed its log, and lacks nothing but a leader
      * @param startTimeout how long a put waits for the writer's session, before which the members may be unknown
      */
     public record Log(
             Manifest manifest,
             Writer writer,
             Supplier<CompletableFuture<Void>> barrier,
+            BooleanSupplier isCutOff,
             NodeHealth health,
             Duration startTimeout) {}
 
@@ -234,7 +237,12 @@ public final class GroupFiles {
         trash = new TrashRequests(
                 node, store, credentials, peers.requests(), host.newScheduler("trash", 1), host.random());
         replication = host.own(new LocalFileReplication(
-                node, store, log.barrier(), trash, host.newScheduler("batches", LocalNode.BATCH_WORKERS)));
+                node,
+                store,
+                log.barrier(),
+                log.isCutOff(),
+                trash,
+                host.newScheduler("batches", LocalNode.BATCH_WORKERS)));
     }
 
     /** A member with another history would keep the files for another round, so it gets no hold request. */

@@ -32,6 +32,7 @@ import io.filereplication.time.Callbacks;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import io.filereplication.view.IncrementalViews;
+import io.filereplication.view.OfflineIndex;
 import io.filereplication.view.PendingView;
 import io.filereplication.view.ViewFollowers;
 import io.filereplication.write.LocalNode;
@@ -74,18 +75,20 @@ public final class LocalFileReplication extends Writes {
     private final TrashRequests trash;
     private final NodeLog log;
     private final PrefixWarnings prefixes;
+    private final OfflineIndex offline;
     private final ViewFollowers followers;
 
     private volatile boolean closed;
 
     /**
-     * {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. {@code batches} runs the steps that
-     * small changes share; the caller closes it.
+     * {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. {@link OfflineIndex} explains
+     * {@code isCutOff}. {@code batches} runs the steps that small changes share; the caller closes it.
      */
     public LocalFileReplication(
             LocalNode node,
             LocalFiles store,
             Supplier<CompletableFuture<Void>> barrier,
+            BooleanSupplier isCutOff,
             TrashRequests trash,
             Scheduler batches) {
         super(node, barrier, batches);
@@ -93,6 +96,7 @@ public final class LocalFileReplication extends Writes {
         this.trash = trash;
         this.log = NodeLog.of(node.self(), node.manifest().group(), node.scheduler());
         this.prefixes = new PrefixWarnings(log);
+        this.offline = new OfflineIndex(node.manifest(), store, node.puller()::wants, isCutOff);
         this.followers = new ViewFollowers(
                 new ViewFollowers.Node(node.manifest(), store, node.puller(), node.writer()::refusal),
                 node.callbacks(),
@@ -350,7 +354,7 @@ public final class LocalFileReplication extends Writes {
     /** Begins a view, for a caller that reports progress or copies the files. Never blocks. */
     public PendingView beginView(String prefix) {
         prefixes.check(prefix);
-        return new PendingView(node.manifest(), store, node.puller(), prefix);
+        return new PendingView(node.manifest(), store, node.puller(), offline, prefix);
     }
 
     private View await(PendingView pending, Path directory, Duration timeout)

@@ -165,7 +165,7 @@ final class LocalLog {
     /**
      * Reads the applied index from the state machine, because {@link DivisionInfo} throws for a moment during startup.
      */
-    private long appliedIndex() {
+    long appliedIndex() {
         TermIndex applied = division.getStateMachine().getLastAppliedTermIndex();
         return applied == null ? RaftLog.INVALID_LOG_INDEX : applied.getIndex();
     }

@@ -353,6 +353,17 @@ public final class Participation implements ManifestListener, AutoCloseable {
         return log != null && log.hasLeader() && host.isCurrent().getAsBoolean();
     }
 
+    /**
+     * Returns true if this node has applied the entries that its log shows to be committed, and the newest
+     * configuration contains this node. False during the {@link FirstReplay}.
+     */
+    public boolean hasReplayedAsMember() {
+        return state instanceof Open open
+                && !replay.isActive()
+                && open.log().appliedIndex() >= open.log().commitIndex()
+                && open.log().members().contains(self);
+    }
+
     /** A member that reports that the group has removed this node. */
     public Optional<NodeId> removedBy() {
         return Optional.ofNullable(groupKind == GroupKind.NODE ? remover() : null);

@@ -42,6 +42,7 @@ public final class PendingView implements AutoCloseable {
     private final Manifest manifest;
     private final ViewStore files;
     private final Puller puller;
+    private final OfflineIndex offline;
     private final String prefix;
 
     private @Nullable Chosen chosen;
@@ -52,10 +53,11 @@ public final class PendingView implements AutoCloseable {
 
     private record Chosen(View view, PinnedFiles pinned) {}
 
-    public PendingView(Manifest manifest, ViewStore files, Puller puller, String prefix) {
+    public PendingView(Manifest manifest, ViewStore files, Puller puller, OfflineIndex offline, String prefix) {
         this.manifest = manifest;
         this.files = files;
         this.puller = puller;
+        this.offline = offline;
         this.prefix = prefix;
     }
 
@@ -213,14 +215,27 @@ public final class PendingView implements AutoCloseable {
 
     private @Nullable Chosen chooseManifest(Supplier<View> listing) {
         if (!puller.isPulling()) {
-            obstacle = "This node has not reached a leader since its start, or is still catching up with the log";
-            return null;
+            return chooseOffline(listing);
         }
         if (files.hasUnregistered()) {
             obstacle = "This node has files of another history that the manifest does not have";
             return null;
         }
         return choose(listing.get());
+    }
+
+    private @Nullable Chosen chooseOffline(Supplier<View> listing) {
+        switch (offline.find()) {
+            case OfflineIndex.None(String reason) -> obstacle = reason;
+            case OfflineIndex.Found(long index) -> {
+                View view = listing.get();
+                if (view.logIndex() == index) {
+                    return choose(view);
+                }
+                obstacle = "This node has just reached a leader, and is catching up with the log";
+            }
+        }
+        return null;
     }
 
     private View wanted(Manifest.Listing listing) {
@@ -248,7 +263,7 @@ public final class PendingView implements AutoCloseable {
 
     /**
      * Returns true if the last {@link #poll} has chosen an index, or the next one can. Otherwise a leader or an
-     * operator must act first.
+     * operator may have to act first.
      */
     public boolean canProceed() {
         return chosen != null || (puller.isPulling() && !files.hasUnregistered());

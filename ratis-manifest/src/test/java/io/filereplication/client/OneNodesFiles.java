@@ -92,6 +92,8 @@ public final class OneNodesFiles implements AutoCloseable {
     public Runnable whileHolding = () -> {};
     /** Implements {@code awaitCurrent}. */
     public Supplier<CompletableFuture<Void>> barrier;
+    /** True if this node has replayed its log, and has had no leader for long. */
+    public boolean isCutOff;
 
     public OneNodesFiles() throws StorageException {
         this(new MemoryDisk(), new FakeLog(), ReplicationFilter.ALL);
@@ -163,7 +165,8 @@ public final class OneNodesFiles implements AutoCloseable {
                 new Callbacks(Runnable::run),
                 CLOCK);
         barrier = writer::awaitCurrent;
-        files = new LocalFileReplication(node, local, () -> barrier.get(), trash(new byte[32], Map.of()), time);
+        files = new LocalFileReplication(
+                node, local, () -> barrier.get(), () -> isCutOff, trash(new byte[32], Map.of()), time);
         writer.start();
         time.runReady();
     }

@@ -440,7 +440,8 @@ class IncrementalViewsTest {
         LocalFiles store = (LocalFiles) Proxy.newProxyInstance(
                 getClass().getClassLoader(), new Class<?>[] {LocalFiles.class}, deletesAfterEachSlice);
 
-        try (PendingView pending = new PendingView(node.log.manifest, store, node.puller, "")) {
+        OfflineIndex offline = new OfflineIndex(node.log.manifest, store, node.puller::wants, () -> false);
+        try (PendingView pending = new PendingView(node.log.manifest, store, node.puller, offline, "")) {
             assertShows(
                     elsewhere.resolve("view"),
                     pending.poll(elsewhere.resolve("view")).files());

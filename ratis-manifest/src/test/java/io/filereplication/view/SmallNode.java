@@ -180,7 +180,8 @@ final class SmallNode implements AutoCloseable {
     }
 
     PendingView beginView(String prefix) {
-        return new PendingView(log.manifest, store, puller, prefix);
+        OfflineIndex offline = new OfflineIndex(log.manifest, store, puller::wants, () -> !hasLeader);
+        return new PendingView(log.manifest, store, puller, offline, prefix);
     }
 
     List<FileEntry> registered(String prefix) {
