@@ -180,7 +180,7 @@ class MixedClusterIT {
 
     /**
      * One upload lasts from the first upgrade until the last node is back. Each restart also interrupts an upload of
-     * its own, whose parts this build has begun to concatenate, and the restarted node completes it.
+     * its own, whose parts the node has begun to concatenate, and the restarted node completes it.
      */
     @Test
     void multipartUploadsContinueWhileAGroupIsUpgradedAndGoesBack() throws Exception {
@@ -235,10 +235,7 @@ class MixedClusterIT {
         return upload;
     }
 
-    /**
-     * This build leaves second names of published files in {@code kept/}, and both builds leave moved and deleted files
-     * there.
-     */
+    /** Both builds leave second names of published files in {@code kept/}, and moved and deleted files. */
     @Test
     void eachBuildStartsOnTheFilesOfAKilledNodeOfTheOther() throws Exception {
         entriesBehindSnapshot = 200_000;

@@ -8,6 +8,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import javax.tools.JavaCompiler;
 import javax.tools.StandardJavaFileManager;
@@ -15,7 +16,8 @@ import javax.tools.ToolProvider;
 
 /**
  * A future build whose log format is one higher than that of the present build. It consists of the present sources with
- * the two edits that every new format needs, and really writes the new format.
+ * the two edits that every new format needs, and really writes the new format. The release after it has a third edit,
+ * with which it enables the format.
  *
  * <p><b>To add a log format to the product:</b>
  *
@@ -30,6 +32,7 @@ import javax.tools.ToolProvider;
  *   <li>Let {@code RatisGroup.formatByHandshake} recognize the new release, for example by a new wire version. A server
  *       with Netty RPC has no polls, and so cannot name its format.
  *   <li>Add the golden files of the new format to {@code GoldenFilesTest}, and the format to docs/internals/formats.md.
+ *   <li>In the following release, raise {@code FormatUpgrade.AUTOMATIC_FORMAT}.
  * </ol>
  *
  * <p>{@code ManifestFormatTest}, {@code FormatUpgradeTest} and {@link NextFormatIT} then guard the upgrade and the way
@@ -41,6 +44,7 @@ final class NextFormat {
 
     private static final Path SOURCES = Path.of("../ratis-manifest/src/main/java/io/filereplication");
     private static final String CONSTANT = "public static final int FORMAT = ";
+    private static final String AUTOMATIC = "static final int AUTOMATIC_FORMAT = ";
     private static final String ENCODED = "return new Encoded(message.build(), format);";
 
     private final Path classes;
@@ -51,8 +55,20 @@ final class NextFormat {
         this.number = number;
     }
 
-    /** Compiles the future build into {@code directory}. */
-    static NextFormat compile(Path directory) throws IOException {
+    /** Compiles the release that reads the format into {@code directory}. */
+    static NextFormat reading(Path directory) throws IOException {
+        return compile(directory, UnaryOperator.identity());
+    }
+
+    /** Compiles the release that enables the format into {@code directory}. */
+    static NextFormat enabling(Path directory) throws IOException {
+        return compile(directory, upgrade -> {
+            assertThat(upgrade).containsOnlyOnce(AUTOMATIC);
+            return upgrade.replaceFirst(AUTOMATIC + "\\d+", AUTOMATIC + "LogEntries.FORMAT");
+        });
+    }
+
+    private static NextFormat compile(Path directory, UnaryOperator<String> editOfUpgrade) throws IOException {
         String entries = Files.readString(SOURCES.resolve("manifest/LogEntries.java"));
         assertThat(entries)
                 .as("the edits of a new format")
@@ -66,14 +82,16 @@ final class NextFormat {
                 "return new Encoded(message.build(), change.puts().stream().anyMatch(put -> put.attributes().asMap().containsKey(\""
                         + ATTRIBUTE + "\")) ? FORMAT : format);");
 
-        Path source = directory.resolve("LogEntries.java");
-        Files.writeString(source, edited);
-        List<Path> sources = new ArrayList<>(List.of(source));
+        Path upgrade = SOURCES.resolve("upgrade/FormatUpgrade.java");
+        List<Path> sources = new ArrayList<>(List.of(
+                Files.writeString(directory.resolve("LogEntries.java"), edited),
+                Files.writeString(
+                        directory.resolve("FormatUpgrade.java"), editOfUpgrade.apply(Files.readString(upgrade)))));
         // The compiler has copied the constant into the classes that use it.
         try (Stream<Path> all = Files.walk(SOURCES)) {
             for (Path each :
                     all.filter(path -> path.toString().endsWith(".java")).toList()) {
-                if (Files.readString(each).contains("LogEntries.FORMAT")) {
+                if (!each.equals(upgrade) && Files.readString(each).contains("LogEntries.FORMAT")) {
                     sources.add(each);
                 }
             }

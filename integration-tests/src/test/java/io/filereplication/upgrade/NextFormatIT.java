@@ -14,8 +14,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Old and new nodes in one cluster: the upgrade to a build with a new log format, the way back, and the moment after
- * which there is none.
+ * Old and new nodes in one cluster: one release reads a new log format, the next one enables it, and a node can always
+ * return to the previous release.
  *
  * <p>The old build is the present one, or the jar that the system property {@code old.jar} names.
  */
@@ -27,11 +27,11 @@ class NextFormatIT {
     Path home;
 
     private Commands commands;
-    private NextFormat next;
+    private NextFormat reading;
 
     @BeforeEach
     void startOldNodes() throws Exception {
-        next = NextFormat.compile(Files.createDirectory(home.resolve("next")));
+        reading = NextFormat.reading(Files.createDirectory(home.resolve("reading")));
         commands = new Commands(home);
         for (String id : NODES) {
             startOld(id);
@@ -69,16 +69,12 @@ class NextFormatIT {
         commands.launch(id, command);
     }
 
-    private void startNext(String id) throws Exception {
-        commands.launch(id, next.command(node(id)));
-    }
-
-    private void upgrade(String... ids) throws Exception {
+    private void restartWith(NextFormat build, String... ids) throws Exception {
         for (String id : ids) {
             commands.stop(id);
         }
         for (String id : ids) {
-            startNext(id);
+            commands.launch(id, build.command(node(id)));
         }
     }
 
@@ -117,35 +113,60 @@ class NextFormatIT {
                 .orElse(-1);
     }
 
+    private void assertIsNotEnabled(String id) throws Exception {
+        Commands.Result tooEarly = putOfTheNextFormat(id);
+        assertThat(tooEarly.code()).as(tooEarly.err()).isEqualTo(5);
+        assertThat(tooEarly.err()).contains("needs log format " + reading.number());
+    }
+
     @Test
-    void nodesCanReturnToTheOldBuildUntilTheNewFormatIsEnabled() throws Exception {
+    void oneReleaseReadsAFormatAndTheNextOneEnablesIt() throws Exception {
+        NextFormat enabling = NextFormat.enabling(Files.createDirectory(home.resolve("enabling")));
         commands.awaitWell("n1");
         put("n1", "by-an-old-node");
-        upgrade("n1");
+        restartWith(reading, "n1");
         commands.awaitWell("n1");
         put("n1", "by-the-first-new-node");
         put("n2", "by-an-old-node-with-a-new-one");
-        assertThat(commands.on("n1", "member", "enable-format").err())
-                .contains("format " + next.number() + " is not enabled", "[n2, n3]");
 
-        upgrade("n2", "n3");
+        restartWith(reading, "n2", "n3");
         commands.awaitWell("n2");
-        Commands.Result tooEarly = putOfTheNextFormat("n3");
-        assertThat(tooEarly.code()).as(tooEarly.err()).isEqualTo(5);
-        assertThat(tooEarly.err()).contains("needs log format " + next.number());
         long before = newestSnapshot("n2");
         put("n2", "by-new-nodes");
+        put("n3", "by-the-last-new-node");
+        assertIsNotEnabled("n3");
         commands.await("the new build writes a snapshot for the old one to load", () -> newestSnapshot("n2") > before);
 
         returnToTheOldBuild("n2");
         commands.awaitWell("n2");
         put("n2", "after-the-way-back");
-        upgrade("n2");
+        restartWith(enabling, "n1");
+        commands.awaitWell("n1");
+        put("n1", "beside-a-node-that-is-two-releases-behind");
+        assertIsNotEnabled("n1");
+
+        restartWith(reading, "n2");
+        commands.await("n1 enables the format", () -> putOfTheNextFormat("n3").code() == 0);
+        commands.awaitText("n1", "new", "new");
+        restartWith(reading, "n1");
+        commands.awaitWell("n1");
+        put("n1", "after-the-return-to-the-previous-release");
+    }
+
+    @Test
+    void anOperatorEnablesTheFormatEarlyAndEndsTheWayBack() throws Exception {
+        commands.awaitWell("n1");
+        restartWith(reading, "n1");
+        commands.awaitWell("n1");
+        assertThat(commands.on("n1", "member", "enable-format").err())
+                .contains("format " + reading.number() + " is not enabled", "[n2, n3]");
+        restartWith(reading, "n2", "n3");
         commands.awaitWell("n2");
-        put("n2", "after-the-second-upgrade"); // so n1 has applied the new session of n2
+        put("n2", "from-n2"); // so n1 has applied the new sessions
+        put("n3", "from-n3");
 
         assertThat(commands.on("n1", "member", "enable-format").succeeds().out())
-                .contains("Log format " + next.number() + " is enabled");
+                .contains("Log format " + reading.number() + " is enabled");
         commands.awaitWell("n1"); // so n3 has applied the entry that enables the format
         putOfTheNextFormat("n3").succeeds();
         commands.awaitText("n1", "new", "new");

@@ -49,7 +49,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The key {@code confirmed} is {@link GroupRecord#hasOwnedFiles}, and {@code unchecked} marks a record that may be
  * outdated. A file of release 0.7.0 has only the first four keys. The marker {@code <group>.joined} is a part of the
- * record too, and stays a file of its own, because release 1.3.0 reads it there.
+ * record too, but is a file of its own.
  */
 public final class RecordFormat {
     private static final Logger LOG = LoggerFactory.getLogger(RecordFormat.class);

@@ -183,7 +183,7 @@ public final class GroupFiles {
                         fetcher, resolver, peers.withDisks(), usesRelays ? routes : null, settings.buffers())),
                 new PullerHost(
                         wrappers.opened(log.writer().opened()),
-                        () -> hasJournal || log.writer().replacedFormat() > 0,
+                        () -> hasJournal || log.writer().hadEarlierProcess(),
                         settings.events(),
                         host.events(),
                         scheduler,

@@ -196,11 +196,11 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * The newest log format that the previous process of this node understood, or 0 if there was none. Call this only
-     * after {@link #opened()} has completed.
+     * Returns true if an earlier process of this node had a session in this log. Call this only after {@link #opened()}
+     * has completed.
      */
-    public synchronized int replacedFormat() {
-        return session.replacedFormat();
+    public synchronized boolean hadEarlierProcess() {
+        return session.hadEarlierProcess();
     }
 
     /**

@@ -52,7 +52,7 @@ final class WriterSession {
 
     private long sequence;
     private boolean everOpen;
-    private int replacedFormat;
+    private boolean hadEarlierProcess;
     private boolean replaced;
     private @Nullable ByteString opening;
     private @Nullable ByteString inFlight;
@@ -72,9 +72,8 @@ final class WriterSession {
         return replaced;
     }
 
-    /** The {@link Session#format()} of the session that this process replaced, or 0. */
-    int replacedFormat() {
-        return replacedFormat;
+    boolean hadEarlierProcess() {
+        return hadEarlierProcess;
     }
 
     /** Returns true while an entry waits for its result. */
@@ -156,7 +155,7 @@ final class WriterSession {
             return News.REPLACED;
         }
         if (!everOpen) {
-            replacedFormat = shown == null ? 0 : shown.format();
+            hadEarlierProcess = shown != null;
         }
         return wasOpen ? News.LOST : News.NONE;
     }

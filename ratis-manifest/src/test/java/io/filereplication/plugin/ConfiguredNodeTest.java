@@ -19,6 +19,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.cli.Said;
 import io.filereplication.config.NodeSettings;
+import io.filereplication.disk.Trees;
 import io.filereplication.membership.JoinHandler;
 import io.filereplication.setup.CertificateBundle;
 import io.filereplication.status.RaftHealth;
@@ -84,6 +85,21 @@ class ConfiguredNodeTest {
                         .previewRecovery()
                         .files())
                 .isOne();
+    }
+
+    @Test
+    void aGroupThatIsRecoveredWithoutItsLogRenewsFilesAtOnce() throws Exception {
+        FileReplicationNode node = cluster.start(n1.configured(List.of(n1)));
+        FileEntry first = node.files().put(FILE, source, NONE);
+        node.close();
+        Trees.delete(n1.data().resolve("raft"));
+        Files.createDirectory(n1.data().resolve("raft"));
+        assertThat(n1.configured(List.of(n1)).recover().files()).isOne();
+
+        FileReplicationNode recovered = cluster.start(n1.configured(List.of(n1)));
+
+        await().atMost(BOUND).until(() -> recovered.group().manifest().enabledFormat() == 2);
+        assertThat(recovered.files().put(FILE, source, NONE).createdAt()).isAfter(first.createdAt());
     }
 
     @ParameterizedTest

@@ -15,7 +15,6 @@ import io.filereplication.node.control.PathOutcome;
 import io.filereplication.node.control.proto.ControlProtocol.ChangeProto;
 import io.filereplication.node.control.proto.ControlProtocol.ExpectProto;
 import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
-import io.filereplication.node.control.proto.ControlProtocol.PutProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import java.io.IOException;
 import java.util.ArrayDeque;
@@ -132,21 +131,12 @@ public final class Commit {
         }
     }
 
-    /** Copies and the files of a backup travel in commands of their own. */
     private RequestProto takeRequest() throws CommandFailure {
         if (hasCopies()) {
             change.setCopies(Objects.requireNonNull(copies));
         }
-        RequestProto.Builder builder = RequestProto.newBuilder();
-        if (change.getCopiedCount() > 0) {
-            builder.setCopy(change);
-        } else if (change.getPutsList().stream().anyMatch(PutProto::hasEntry)) {
-            builder.setRestoreBackup(change);
-        } else {
-            builder.setChange(change);
-        }
+        RequestProto request = RequestProto.newBuilder().setChange(change).build();
         change.clear();
-        RequestProto request = builder.build();
         if (request.getSerializedSize() > MessageChannel.MAX_MESSAGE_BYTES) {
             throw tooLarge("more than " + Amounts.size(MessageChannel.MAX_MESSAGE_BYTES) + " of paths and attributes");
         }

@@ -42,7 +42,6 @@ public final class RegisterCommand extends ControlCommand {
             throw ExitCode.USAGE.because(
                     "No path begins with '/': give the part of " + prefix + " below the node's storage root");
         }
-        // A directory travels as a plain prefix, which a node of 1.3.0 knows too.
         boolean isName = !prefix.isEmpty() && !Name.of(prefix).isDirectory();
         var register =
                 RegisterProto.newBuilder().setPrefix(prefix).setIsName(isName).putAllAttributes(attributes.all());

@@ -123,8 +123,7 @@ final class TargetTree {
      * Returns true if the file at {@code place} has the content of {@code entry}. Throws if something else is in the
      * way.
      */
-    boolean has(Path place, FileEntry entry, boolean mayReplaceLinks, FileHasher.Progress<CommandFailure> reading)
-            throws CommandFailure, IOException {
+    boolean has(Path place, FileEntry entry, boolean mayReplaceLinks) throws IOException {
         BasicFileAttributes seen = stat(place);
         if (seen != null && seen.isDirectory()) {
             throw new ObstacleException(place + " is a directory: remove it");
@@ -139,7 +138,7 @@ final class TargetTree {
             return false;
         }
         try (InputStream in = Files.newInputStream(place, LinkOption.NOFOLLOW_LINKS)) {
-            return FileHasher.sha256(in, buffer, reading).equals(entry.sha256());
+            return FileHasher.sha256(in, buffer, _ -> {}).equals(entry.sha256());
         }
     }
 

@@ -34,10 +34,6 @@ import org.jspecify.annotations.Nullable;
 final class TreeDownload {
     /** Files are synced together, which saves journal commits, at the end of a page or after this many bytes. */
     private static final long BATCH_BYTES = 64L << 20;
-    /**
-     * The node hears from the command after this many compared bytes, because one of 1.3.0 closes a silent connection.
-     */
-    private static final long SILENT_BYTES = 64L << 20;
 
     private final ControlCommand command;
     private final ControlClient client;
@@ -53,7 +49,6 @@ final class TreeDownload {
     private @Nullable TargetTree target;
     private long totalBytes;
     private long doneBytes;
-    private long silentBytes;
     private long batchBytes;
     private long copied;
     private long copiedBytes;
@@ -133,7 +128,7 @@ final class TreeDownload {
         for (int i = 0; i < wanted.length; i++) {
             FileEntry entry = ManifestCodec.entry(page.get(i));
             try {
-                if (target().has(place(entry), entry, mayReplaceLinks, this::compared)) {
+                if (target().has(place(entry), entry, mayReplaceLinks)) {
                     unchanged++;
                     advance(entry.sizeBytes());
                 } else {
@@ -149,14 +144,6 @@ final class TreeDownload {
 
     private Path place(FileEntry entry) throws CommandFailure, IOException {
         return target().reach(entry.path().value().substring(prefix.length()));
-    }
-
-    private void compared(int bytes) throws CommandFailure {
-        silentBytes += bytes;
-        if (silentBytes >= SILENT_BYTES) {
-            silentBytes = 0;
-            client.select(ByteString.EMPTY);
-        }
     }
 
     private void begin(FileEntry entry) throws CommandFailure {

@@ -84,7 +84,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
             throws IOException, StorageException, InterruptedException {
         conversation.entries(page);
         ByteString wanted = ByteString.EMPTY;
-        while (wanted.isEmpty()) {
+        while (wanted.isEmpty()) { // the command line of 2.0.0 sends empty ones while it compares files
             wanted = conversation.nextSelection();
         }
         if (wanted.size() != page.size()) {
