@@ -1,8 +1,8 @@
 package io.filereplication.write;
 
 import io.filereplication.fetch.Chain;
+import io.filereplication.fetch.Need;
 import io.filereplication.fetch.WriteQuorum;
-import io.filereplication.fetch.WriteQuorum.Need;
 import io.filereplication.manifest.Change;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.Scheduler.Cancellable;

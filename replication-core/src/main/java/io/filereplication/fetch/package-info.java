@@ -10,6 +10,10 @@
  * {@link io.filereplication.fetch.RoutePlanner}, which lists the strategies. They share one {@code PeerRecord} for each
  * peer, and fall back to the order of the {@link io.filereplication.PeerResolver}.
  *
+ * <p>The quorum tracks the files of each change in a {@link io.filereplication.fetch.Need}, with one
+ * {@code HoldRequest} for each file and member. {@code HoldQueue} combines these requests into messages, and
+ * {@code HoldProgress} times them out.
+ *
  * <p><b>Place in the flow:</b> between {@code pull}, which decides what to fetch and when, and the wire.
  *
  * <p><b>Invariant:</b> bytes are appended to a partial file only after their frame was authenticated and their hash

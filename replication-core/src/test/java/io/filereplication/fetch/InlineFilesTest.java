@@ -143,7 +143,7 @@ class InlineFilesTest extends FetchFixture {
                 NodeLog.of(ME, ServingNode.GROUP, scheduler));
         FileToHold fresh = newFile(CONTENT);
         FileToHold moved = newFile(CONTENT);
-        WriteQuorum.Need need = new WriteQuorum.Need(0, false);
+        Need need = new Need(0, false);
         need.addNew(fresh);
         need.add(moved, true);
 
