@@ -8,6 +8,7 @@ import java.util.Objects;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
@@ -121,11 +122,25 @@ public final class CurrentVersion {
         }
     }
 
-    private @Nullable OpenFile openIfLocal(FileEntry entry) throws IOException, StorageException {
+    private @Nullable OpenFile openIfLocal(FileEntry entry) throws IOException, StorageException, InterruptedException {
+        awaitChecksums(entry);
         try {
             return OpenFile.of(entry, files.open(entry));
         } catch (FileNotLocalException e) {
             return null;
+        }
+    }
+
+    /** Waits here, because {@code open} would wait without a timeout. */
+    private void awaitChecksums(FileEntry entry) throws FileNotLocalException, StorageException, InterruptedException {
+        CompletableFuture<Void> hashed = files.awaitChecksums(entry, Duration.ofNanos(nanosLeft()));
+        try {
+            if (hashed.state() != Future.State.SUCCESS) {
+                await(hashed, nanosLeft());
+            }
+        } catch (TimeoutException _) {
+            throw new FileNotLocalException(
+                    entry.version(), "its lost checksums are still being rebuilt after " + timeout.toMillis() + " ms");
         }
     }
 

@@ -203,6 +203,9 @@ public interface FileReplication {
      * Opens this node's copy of {@code path} for reading. The open file keeps showing the same version until it is
      * closed. The file may not have its path below the storage root yet; see {@link #link} and {@link #awaitLocal}.
      *
+     * <p>If the node has lost the checksums of a file above 1 MiB, for example in a power loss, the call waits until
+     * the node has hashed the file. An interrupt ends the wait, and the hash continues.
+     *
      * @throws FileNotRegisteredException if the manifest has no such file
      * @throws FileNotLocalException if this node does not have the bytes yet
      */
@@ -217,6 +220,16 @@ public interface FileReplication {
     OpenFile open(FileEntry entry) throws IOException, StorageException;
 
     /**
+     * Completes when {@link #open(FileEntry)} need not wait for a hash, which is usually at once. Blocks only while it
+     * looks for the checksums. Fails with {@link java.util.concurrent.TimeoutException} after {@code timeout}, and the
+     * hash continues. The callbacks must not block, because they run on a thread of the plugin.
+     */
+    @Internal
+    default CompletableFuture<Void> awaitChecksums(FileEntry entry, Duration timeout) throws StorageException {
+        return CompletableFuture.completedFuture(null);
+    }
+
+    /**
      * Opens the version of {@code path} that is current at this call, or a later one, on whichever member it was
      * written. Waits as {@link #awaitCurrent} does, and then for the bytes, which this node pulls first. A path that is
      * replaced all the time does not starve the caller. {@link OpenFile#entry} tells which version was opened.
@@ -229,8 +242,8 @@ public interface FileReplication {
      *
      * @param timeout covers the whole call
      * @throws FileNotRegisteredException if there is no such file, or if it is deleted before its bytes arrive
-     * @throws FileNotLocalException if the bytes are missing after {@code timeout}, or at once if this node's filter
-     *     excludes the file
+     * @throws FileNotLocalException if the bytes are missing or still being hashed after {@code timeout}, or at once if
+     *     this node's filter excludes the file
      * @throws StorageException of the kind {@link StorageException.Kind#BUSY} if no quorum has replied after
      *     {@code timeout}
      */

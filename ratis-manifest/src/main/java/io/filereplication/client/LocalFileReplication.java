@@ -164,14 +164,20 @@ public final class LocalFileReplication extends Writes {
 
     @Override
     public OpenFile open(FileEntry entry) throws IOException, StorageException {
-        Opening opening = store.open(entry.path(), entry.sha256(), entry.sizeBytes());
+        Opening opening = store.openVerified(entry);
         if (opening instanceof Opening.Opened opened) {
-            return store.verifying(entry, opened.file());
+            return opened.file();
         }
         boolean unverified =
                 opening instanceof Opening.NotReady && node.puller().verifySoon(entry);
         throw new FileNotLocalException(
                 entry.version(), unverified ? "its bytes are being verified" : "its bytes are not here yet");
+    }
+
+    @Override
+    public CompletableFuture<Void> awaitChecksums(FileEntry entry, Duration timeout) throws StorageException {
+        CompletableFuture<Void> hashed = store.awaitChecksums(entry).thenAccept(_ -> {});
+        return hashed.isDone() ? hashed : node.scheduler().orTimeout(hashed, timeout);
     }
 
     @Override

@@ -17,6 +17,8 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
 /** GetObject and HeadObject, and the source of a copy. Thread-safe. */
@@ -25,6 +27,9 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers, 
     private static final Duration POLL = Duration.ofSeconds(1);
 
     private static final int MAX_POLLS = 300;
+
+    /** Shorter than the read timeouts of clients, so that they get a reply, and retry. */
+    private static final Duration CHECKSUMS_TIMEOUT = Duration.ofSeconds(20);
 
     /**
      * Work that needs the bytes of exactly {@code entry}. Throws {@link FileNotLocalException} before it has any
@@ -37,8 +42,8 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers, 
     }
 
     /**
-     * Runs {@code use} with the object. If the bytes are not here, waits without a thread, and runs it again on
-     * {@code pool}.
+     * Runs {@code use} with the object. If the bytes or their checksums are not here, waits without a thread, and runs
+     * it again on {@code pool}.
      */
     CompletableFuture<Reply> whenLocal(ObjectName name, Executor pool, OperationDispatcher.Caller caller, Use use) {
         return whenLocal(name, pool, caller, use, 0);
@@ -49,18 +54,42 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers, 
         return Workers.now(() -> {
             caller.requireAllowed();
             FileEntry entry = namespace.require(name);
-            try {
-                return use.of(entry);
-            } catch (FileNotLocalException e) {
-                if (polls == MAX_POLLS || caller.isAbandoned()) {
-                    throw e;
+            return withChecksums(entry, pool, caller, () -> {
+                try {
+                    return use.of(entry);
+                } catch (FileNotLocalException e) {
+                    if (polls == MAX_POLLS || caller.isAbandoned()) {
+                        throw e;
+                    }
+                    return forPlugin(files.awaitLocal(entry.path(), POLL))
+                            .exceptionallyCompose(
+                                    _ -> polls == 0 ? requireWanted(entry) : CompletableFuture.completedFuture(entry))
+                            .thenComposeAsync(_ -> whenLocal(name, pool, caller, use, polls + 1), pool);
                 }
-                return forPlugin(files.awaitLocal(entry.path(), POLL))
-                        .exceptionallyCompose(
-                                late -> polls == 0 ? requireWanted(entry) : CompletableFuture.completedFuture(entry))
-                        .thenComposeAsync(here -> whenLocal(name, pool, caller, use, polls + 1), pool);
-            }
+            });
         });
+    }
+
+    /** Runs {@code step} when the file can be opened without a hash. Waits for that without a thread. */
+    private CompletableFuture<Reply> withChecksums(
+            FileEntry entry, Executor pool, OperationDispatcher.Caller caller, Workers.Step<Reply> step)
+            throws StorageException {
+        CompletableFuture<Void> hashed = files.awaitChecksums(entry, CHECKSUMS_TIMEOUT);
+        if (hashed.state() == Future.State.SUCCESS) {
+            return Workers.now(step);
+        }
+        return hashed.exceptionallyComposeAsync(failure -> CompletableFuture.failedFuture(explain(failure)), pool)
+                .thenCompose(_ -> Workers.on(pool, () -> {
+                    caller.requireAllowed();
+                    return step.run();
+                }));
+    }
+
+    private static Throwable explain(Throwable failure) {
+        return Workers.cause(failure) instanceof TimeoutException
+                ? Code.SERVICE_UNAVAILABLE.because(
+                        "This node is rebuilding the checksums of the object: retry, or use another node")
+                : failure;
     }
 
     private CompletableFuture<FileEntry> requireWanted(FileEntry entry) {

@@ -10,7 +10,6 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.OpenFile;
 import io.filereplication.OutcomeUnknownException;
-import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.s3.S3Exception.Code;
 import io.filereplication.write.WriteOrder;
@@ -148,9 +147,6 @@ record Uploads(
                 body.streamTo(path, range.sizeBytes());
                 read(file, range, bytes -> body.write(List.of(bytes)));
                 body.finish();
-                if (range.sizeBytes() == source.sizeBytes()) {
-                    requireIntact(source, body);
-                }
                 // Clients copy a large object in parts, so a part carries the attributes on which filters depend.
                 Attributes attributes =
                         Metadata.NONE.attributes(body.etag(), Metadata.othersOf(source), null, clock.instant());
@@ -159,15 +155,6 @@ record Uploads(
                         .thenApply(part -> ObjectWrites.copied("CopyPartResult", body.etag(), part));
             }
         });
-    }
-
-    /** Finds the damage in a source without block checksums, whose reads are not verified. */
-    private void requireIntact(FileEntry source, Body copy) throws S3Exception, InterruptedException {
-        if (!Sha256.of(copy.checksum(Checksum.SHA256)).equals(source.sha256())) {
-            var _ = files.verify(source, 0); // starts the repair
-            throw Code.SERVICE_UNAVAILABLE.because(
-                    "This node's copy of the source is damaged and is fetched again: retry, or use another node");
-        }
     }
 
     @FunctionalInterface

@@ -6,7 +6,6 @@ import io.filereplication.FileNotLocalException;
 import io.filereplication.FilePath;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
-import io.filereplication.disk.VerifiedFile;
 import io.filereplication.store.FileSource.Opening;
 import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutStore;
@@ -44,13 +43,6 @@ record FileCopier(LocalNode node) implements PutStore.Sources {
     PendingFile concatenate(FilePath target, List<FileEntry> parts)
             throws IOException, StorageException, InterruptedException {
         return node.files().concatenate(target, parts, this);
-    }
-
-    @Override
-    public StorageException damaged(FileEntry part) throws StorageException {
-        node.files().doubt(part.path(), part.sha256());
-        node.puller().enqueue(part);
-        return VerifiedFile.damaged(part);
     }
 
     @Override

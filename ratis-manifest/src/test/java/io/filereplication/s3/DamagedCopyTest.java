@@ -4,9 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.Attributes;
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.OpenFile;
+import io.filereplication.disk.Names;
 import io.filereplication.plugin.EmbeddedMember;
 import io.filereplication.plugin.LocalCluster;
 import io.filereplication.testing.Modes;
@@ -19,6 +21,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import org.apache.ratis.protocol.RaftGroup;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
@@ -58,19 +61,36 @@ final class DamagedCopyTest {
         return new Call(endpoint.address(), Instant.now(), method, target);
     }
 
-    /** Puts a file, and changes its last byte as a disk would: the size, the time and the inode stay. */
-    private static String putAndDamage(String path, int size) throws Exception {
+    private static String put(String path, int size) throws Exception {
         String content = path + "x".repeat(size - path.length());
         files.put(FilePath.of(path), CLUSTER.source(content), Attributes.NONE);
         assertThat(files.awaitLocal(FilePath.of(path), BOUND)).succeedsWithin(BOUND);
+        return content;
+    }
+
+    /** Changes the last byte of a file as a disk would: the size, the time and the inode stay. */
+    private static void damage(String path) throws Exception {
         Path file = damaged.files().resolve(path);
         FileTime time = Files.getLastModifiedTime(file);
         try (RandomAccessFile bytes = new RandomAccessFile(Modes.writable(file).toFile(), "rw")) {
-            bytes.seek(size - 1);
+            bytes.seek(bytes.length() - 1);
             bytes.write('y');
         }
         Files.setLastModifiedTime(file, time);
+    }
+
+    private static String putAndDamage(String path, int size) throws Exception {
+        String content = put(path, size);
+        damage(path);
         return content;
+    }
+
+    private static void deleteChecksums(String path) throws Exception {
+        FileEntry entry = files.get(FilePath.of(path));
+        // A verification stores them again, and drops them from the cache.
+        assertThat(files.verify(entry, 0)).isEqualTo(FileReplication.Verified.WHOLE);
+        Files.delete(
+                damaged.files().resolve(Names.CHECKSUMS).resolve(entry.sha256().hex()));
     }
 
     private static int lastByte(String path) throws Exception {
@@ -99,6 +119,27 @@ final class DamagedCopyTest {
                 .isEqualTo(503);
         assertThat(call("GET", "/" + path).header("range", "bytes=-3").send().body())
                 .isEqualTo("xxx");
+    }
+
+    @Test
+    void aFileWithoutChecksumsIsRepairedBeforeItsFirstRead() throws Exception {
+        for (String path : List.of("sales/bare-open", "sales/bare-get", "sales/bare-source")) {
+            put(path, LARGE);
+            deleteChecksums(path);
+            damage(path);
+        }
+        String id = call("POST", "/sales/bare-copy?uploads=").send().first("UploadId");
+        Call copy = call("PUT", "/sales/bare-copy?partNumber=1&uploadId=" + id)
+                .header("x-amz-copy-source", "/sales/bare-source")
+                .header("x-amz-copy-source-range", "bytes=" + (LARGE - 3) + "-" + (LARGE - 1));
+
+        assertThat(lastByte("sales/bare-open")).isEqualTo('x');
+        assertThat(call("GET", "/sales/bare-get")
+                        .header("range", "bytes=-3")
+                        .send()
+                        .body())
+                .isEqualTo("xxx");
+        assertThat(copy.send().first("ETag")).contains(Call.hash("MD5", "xxx"));
     }
 
     @Test

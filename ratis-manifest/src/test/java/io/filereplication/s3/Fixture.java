@@ -60,8 +60,10 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
     /** Files whose bytes are not here, each with its arrival. */
     final Map<String, CompletableFuture<Void>> absent = new ConcurrentHashMap<>();
 
-    /** Files that read as another file, until {@link #verify} repairs them. */
-    final Map<FileEntry, FileEntry> damaged = new ConcurrentHashMap<>();
+    /** The hashes of the files whose checksums are lost. */
+    final Map<FileEntry, CompletableFuture<Void>> hashing = new ConcurrentHashMap<>();
+    /** The timeout of each wait for such a hash. */
+    final List<Duration> hashTimeouts = new CopyOnWriteArrayList<>();
 
     /** The bytes of all files are on their way, and never arrive. */
     volatile boolean isArriving;
@@ -127,7 +129,20 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
         if (isArriving || absent.containsKey(entry.path().value())) {
             throw new FileNotLocalException(entry.version(), "not yet");
         }
-        return super.open(damaged.getOrDefault(entry, entry));
+        if (hashing.containsKey(entry)) {
+            throw new IllegalStateException("A worker would wait for the hash of " + entry);
+        }
+        return super.open(entry);
+    }
+
+    @Override
+    public CompletableFuture<Void> awaitChecksums(FileEntry entry, Duration timeout) {
+        CompletableFuture<Void> hash = hashing.get(entry);
+        if (hash == null) {
+            return CompletableFuture.completedFuture(null);
+        }
+        hashTimeouts.add(timeout);
+        return hash.thenRun(() -> hashing.remove(entry));
     }
 
     @Override
@@ -153,7 +168,7 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
 
     @Override
     public Verified verify(FileEntry entry, long bytesPerSecond) {
-        return damaged.remove(entry) != null ? Verified.DAMAGED : Verified.UNWANTED;
+        return Verified.UNWANTED;
     }
 
     @Override

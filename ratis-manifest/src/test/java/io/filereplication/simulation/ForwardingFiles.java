@@ -3,7 +3,6 @@ package io.filereplication.simulation;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
-import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
@@ -21,6 +20,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
@@ -38,8 +38,18 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public OpenFile verifying(FileEntry entry, OpenFile file) throws StorageException {
-        return files.verifying(entry, file);
+    public Opening openVerified(FileEntry entry) throws StorageException {
+        return files.openVerified(entry);
+    }
+
+    @Override
+    public CompletableFuture<?> awaitChecksums(FileEntry entry) throws StorageException {
+        return files.awaitChecksums(entry);
+    }
+
+    @Override
+    public void buildChecksums(FileEntry entry, long bytesPerSecond) throws StorageException, InterruptedException {
+        files.buildChecksums(entry, bytesPerSecond);
     }
 
     @Override

@@ -279,8 +279,9 @@ final class Reads {
         }
     }
 
-    private void openOrLink(FileEntry entry) throws IOException, StorageException {
+    private void openOrLink(FileEntry entry) throws IOException, StorageException, InterruptedException {
         if (stepBefore % 2 == 0) {
+            life.calls().await(files.awaitChecksums(entry, TIMEOUT));
             requireContent(entry.path(), contentOf(entry), files.open(entry));
         } else {
             Path link = files.link(entry, Path.of("link-" + stepBefore));

@@ -25,8 +25,8 @@ import org.jspecify.annotations.Nullable;
  *   CRC32C of all before      int
  * </pre>
  *
- * <p>These files are not fsynced. A damaged or outdated one is detected by its last two fields, and counts as missing
- * until the content is hashed again.
+ * <p>These files are not fsynced. A damaged or outdated one is detected by its last two fields. Like an unreadable one,
+ * it counts as missing until the content is hashed again.
  */
 public final class DigestStore {
     private static final int VERSION = 1;
@@ -86,47 +86,52 @@ public final class DigestStore {
         return new DigestStore(disk, true);
     }
 
-    /** Returns the prefix digests of the file with this digest and size, or null if they must be rebuilt. */
+    /**
+     * Returns the prefix digests of the file with this digest and size, or null if they must be rebuilt. They may lack
+     * their checksums, which a peer does not need.
+     */
     @Nullable
     public PrefixDigests find(Sha256 sha256, long sizeBytes) throws StorageException {
         if (sizeBytes == 0) {
             return PrefixDigests.of(new byte[0], 0);
         }
+        PrefixDigests known = sizeBytes <= MAX_UNCACHED_BYTES ? null : readLast(sha256);
+        if (known != null && known.sizeBytes() == sizeBytes) {
+            return known;
+        }
         if (sizeBytes <= PrefixDigests.CHUNK_BYTES) {
             return PrefixDigests.of(sha256.toBytes(), sizeBytes);
         }
-        PrefixDigests known = readLast(sha256);
-        if (known != null) {
-            return known.sizeBytes() == sizeBytes ? known : null;
+        PrefixDigests stored = load(sha256, sizeBytes);
+        if (stored != null) {
+            remember(stored);
         }
-        byte[] body = read(Kind.PREFIXES, sha256, sizeBytes);
-        if (body == null) {
+        return stored;
+    }
+
+    /** Returns true if a {@link VerifiedFile} can use these digests. */
+    public static boolean isComplete(@Nullable PrefixDigests digests) {
+        return digests != null && (digests.checksums() != null || digests.sizeBytes() <= PrefixDigests.CHUNK_BYTES);
+    }
+
+    /** Returns true if the disk has everything that this content needs. Does not use or fill the cache. */
+    public boolean hasStored(Sha256 sha256, long sizeBytes) throws StorageException {
+        return sizeBytes <= PrefixDigests.CHUNK_BYTES || isComplete(load(sha256, sizeBytes));
+    }
+
+    private @Nullable PrefixDigests load(Sha256 sha256, long sizeBytes) throws StorageException {
+        byte[] prefixes = read(Kind.PREFIXES, sha256, sizeBytes);
+        if (prefixes == null) {
             return null;
         }
-        PrefixDigests read = PrefixDigests.of(body, sizeBytes);
-        remember(read);
-        return read;
+        PrefixDigests stored = PrefixDigests.of(prefixes, sizeBytes);
+        byte[] checksums = storesChecksums ? read(Kind.CHECKSUMS, sha256, sizeBytes) : null;
+        return checksums == null
+                ? stored
+                : stored.withChecksums(ByteBuffer.wrap(checksums, 0, checksums.length - Sha256.BYTES));
     }
 
-    /** Returns {@code digests} with their checksums, or unchanged if those are missing or damaged. */
-    public PrefixDigests addChecksums(PrefixDigests digests) throws StorageException {
-        if (digests.checksums() != null || digests.sizeBytes() <= MAX_UNCACHED_BYTES) {
-            return digests;
-        }
-        if (digests.sizeBytes() <= PrefixDigests.CHUNK_BYTES) {
-            PrefixDigests known = readLast(digests.whole());
-            return known != null && known.equals(digests) ? known : digests;
-        }
-        byte[] body = read(Kind.CHECKSUMS, digests.whole(), digests.sizeBytes());
-        if (body == null) {
-            return digests;
-        }
-        PrefixDigests complete = digests.withChecksums(ByteBuffer.wrap(body, 0, body.length - Sha256.BYTES));
-        remember(complete);
-        return complete;
-    }
-
-    /** Returns the body of a stored file, or null if the file is missing or damaged. */
+    /** Returns the body of a stored file, or null if the file is missing, damaged or unreadable. */
     private byte @Nullable [] read(Kind kind, Sha256 sha256, long sizeBytes) throws StorageException {
         int end = HEADER_BYTES + kind.bodyBytes(sizeBytes);
         try (Disk.Reader in = disk.read(kind.nameOf(sha256))) {
@@ -142,6 +147,11 @@ public final class DigestStore {
                     && Sha256.read(file.position(end - Sha256.BYTES)).equals(sha256)
                     && file.getInt(end) == RecordCodec.crc(file.slice(0, end));
             return intact ? Arrays.copyOfRange(bytes, HEADER_BYTES, end) : null;
+        } catch (StorageException e) {
+            if (e.kind() == StorageException.Kind.INTERRUPTED) {
+                throw e;
+            }
+            return null;
         }
     }
 
@@ -151,8 +161,8 @@ public final class DigestStore {
         }
     }
 
-    /** Caches the digests. For a file of one chunk, this saves the next reader a hash. */
-    void remember(PrefixDigests digests) {
+    /** Caches the digests. This saves the next reader a hash if the disk does not have them. */
+    public void remember(PrefixDigests digests) {
         if (digests.sizeBytes() <= MAX_UNCACHED_BYTES) {
             return;
         }
@@ -200,7 +210,7 @@ public final class DigestStore {
     }
 
     private void write(Kind kind, PrefixDigests digests, byte[] body) throws StorageException {
-        if (isStored(kind, digests, body)) {
+        if (Arrays.equals(body, read(kind, digests.whole(), digests.sizeBytes()))) {
             return;
         }
         ByteBuffer file = ByteBuffer.allocate(HEADER_BYTES + body.length + Integer.BYTES);
@@ -213,29 +223,14 @@ public final class DigestStore {
         }
     }
 
-    private boolean isStored(Kind kind, PrefixDigests digests, byte[] body) {
-        try {
-            return Arrays.equals(body, read(kind, digests.whole(), digests.sizeBytes()));
-        } catch (StorageException e) {
-            return false;
-        }
-    }
-
     /** Deletes the digests and checksums of this content. If another file has the same content, they are rebuilt. */
     public void drop(Sha256 sha256, long sizeBytes) throws StorageException {
-        // The order is the opposite of save's. A race of the two must not leave only the digests, because only missing
-        // digests make the next open rebuild both.
-        if (storesChecksums && sizeBytes > PrefixDigests.CHUNK_BYTES) {
-            disk.delete(Kind.CHECKSUMS.nameOf(sha256));
-        }
-        dropPrefixes(sha256, sizeBytes);
-    }
-
-    /** Like {@link #drop}, but keeps the checksums for a reader that is just opening the file. */
-    public void dropPrefixes(Sha256 sha256, long sizeBytes) throws StorageException {
         if (sizeBytes > PrefixDigests.CHUNK_BYTES) {
             forget(sha256);
             disk.delete(Kind.PREFIXES.nameOf(sha256));
+            if (storesChecksums) {
+                disk.delete(Kind.CHECKSUMS.nameOf(sha256));
+            }
         }
     }
 

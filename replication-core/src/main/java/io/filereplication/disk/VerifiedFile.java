@@ -38,7 +38,7 @@ public final class VerifiedFile implements OpenFile {
     private final Cursor positional = new Cursor();
 
     /**
-     * @param digests those of {@code file}; with checksums, unless it has at most one chunk
+     * @param digests those of {@code file}; {@linkplain DigestStore#isComplete complete}
      * @param repair runs in the first read that finds damage
      */
     public VerifiedFile(FileEntry entry, OpenFile file, PrefixDigests digests, DigestStore store, Runnable repair) {

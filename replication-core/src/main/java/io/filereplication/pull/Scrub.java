@@ -20,12 +20,16 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The start time and the progress of a scrub survive restarts, so a node that restarts every day still scrubs all
  * its files. The very first scrub begins at a random moment within a seventh of the interval.
+ *
+ * <p>After each start, the files whose checksums are lost are hashed first, so that their readers need not wait.
  */
 final class Scrub {
     private static final Logger LOG = LoggerFactory.getLogger(Scrub.class);
     private static final int FIRST_WITHIN = 7;
     /** After a restart, an interrupted scrub continues within this fraction of the interval: ten minutes for a week. */
     private static final int RESUMED_WITHIN = 1_000;
+
+    private static final int PAGE_FILES = 1_000;
 
     private static final Duration SAVE_EVERY = Duration.ofMinutes(1);
 
@@ -61,11 +65,34 @@ final class Scrub {
     }
 
     void start() {
+        owner.work(() -> {
+            buildChecksums();
+            step();
+        });
+    }
+
+    private void buildChecksums() throws InterruptedException {
+        List<PublishedFile> page = files.page(null, PAGE_FILES);
+        for (; !page.isEmpty(); page = files.page(page.getLast().path(), PAGE_FILES)) {
+            for (PublishedFile file : page) {
+                try {
+                    files.buildChecksums(file.entry(), config.scrubBytesPerSecond());
+                } catch (StorageException | RuntimeException e) {
+                    if (owner.isClosed()) {
+                        throw new InterruptedException("The puller was closed");
+                    }
+                    log.failure(LOG, "cannot build the checksums of {}; its next read tries again", file.path(), e);
+                }
+            }
+        }
+    }
+
+    private void stepSoon() {
         owner.work(this::step);
     }
 
     private void stepAfter(Duration pause) {
-        owner.post(() -> owner.after(pause, this::start));
+        owner.post(() -> owner.after(pause, this::stepSoon));
     }
 
     /** Schedules the next scrub, or the rest of a scrub that a restart interrupted. */
@@ -132,7 +159,7 @@ final class Scrub {
         if (parts.nanoTime() - savedNanos >= SAVE_EVERY.toNanos()) {
             save();
         }
-        start();
+        stepSoon();
     }
 
     /** Stores the progress. Files that were scrubbed after the last call are scrubbed again after a restart. */

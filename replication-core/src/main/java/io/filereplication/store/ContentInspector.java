@@ -14,7 +14,7 @@ import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.FileHasher.Hashed;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
-import io.filereplication.disk.VerifiedFile;
+import io.filereplication.disk.OpenBytes;
 import io.filereplication.store.Kept.Trust;
 import io.filereplication.store.PullStore.Presence;
 import io.filereplication.store.PullStore.Switched;
@@ -24,7 +24,6 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.locks.Lock;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -45,8 +44,6 @@ final class ContentInspector {
     private final DigestStore digests;
     private final ForeignFiles foreign;
     private final FileHasher hasher;
-    /** Held while digests are rebuilt, so that the requests for the ranges of one file hash it once. */
-    private final Lock rebuilding;
 
     ContentInspector(StoreParts parts) {
         this.parts = parts;
@@ -57,7 +54,6 @@ final class ContentInspector {
         this.digests = parts.digests();
         this.foreign = parts.foreign();
         this.hasher = parts.hasher();
-        this.rebuilding = parts.host().scheduler().newLock();
     }
 
     /** See {@link PullStore#lookUp}. */
@@ -229,7 +225,7 @@ final class ContentInspector {
         boolean isKnownFile = known != null && known.stamp().equals(found.stamp());
         Sha256 content = found.digests().whole();
         if (content.equals(entry.sha256())) {
-            trySave(found.digests(), path);
+            trySave(found.digests());
             disk.makeReadOnly(path.value()); // for a file of an earlier release or of another program
             boolean isHere = known != null && isKnownFile && known.has(entry);
             return isHere ? Presence.HERE : adopt(entry, found.stamp(), isKnownFile);
@@ -319,32 +315,30 @@ final class ContentInspector {
         doubtPublished(path, sha256);
     }
 
-    /** See {@link LocalFiles#verifying}. */
-    OpenFile verifying(FileEntry entry, OpenFile file) throws StorageException {
-        PrefixDigests known = file.digests();
-        try {
-            known = digests.addChecksums(known);
-        } catch (StorageException e) {
-            if (e.kind() == StorageException.Kind.INTERRUPTED) {
-                file.close();
-                throw e;
-            }
-            parts.log().failure(LOG, "cannot read the checksums of {}, so it is read without them", entry.path(), e);
-        }
-        return known.checksums() != null || known.sizeBytes() <= PrefixDigests.CHUNK_BYTES
-                ? new VerifiedFile(entry, file, known, digests, () -> damageWasRead(entry))
-                : OpenFile.of(entry, file);
-    }
-
-    /** Stops serving a file in which a read has found damage, and requests its repair. */
-    private void damageWasRead(FileEntry entry) {
+    /**
+     * Stops serving the inode in which a read has found damage, and requests its repair. Does nothing to a file that
+     * has replaced that inode since the reader opened it.
+     *
+     * @param file a result of {@link Store#open}
+     */
+    void damageWasRead(FileEntry entry, OpenFile file) {
+        FileStamp damaged = ((OpenBytes) file).in().stamp();
         parts.log().failure(LOG, "{} is damaged on this disk, so a read has failed", entry.version());
+        kept.doubt(entry, damaged.inode());
+        parts.runBetweenSwitches(() -> {
+            PublishedFile known = journal.get(entry.path());
+            Kept copy = kept.get(Names.of(entry));
+            if (known != null && known.has(entry) && known.stamp().inode() == damaged.inode()) {
+                publishedInDoubt(known);
+            } else if (copy != null && copy.isDoubted()) {
+                verifySoon(entry);
+            }
+        });
         try {
-            doubt(entry.path(), entry.sha256());
+            doubt(entry.sha256(), damaged);
         } catch (StorageException e) {
-            parts.log().failure(LOG, "cannot record that {} may be corrupt", entry.path(), e);
+            parts.log().failure(LOG, "cannot record that the hard links of {} may be corrupt", entry.path(), e);
         }
-        verifySoon(entry);
     }
 
     private void doubtPublished(FilePath path, Sha256 sha256) throws StorageException {
@@ -377,10 +371,7 @@ final class ContentInspector {
         doubted.forEach(this::verifySoon);
     }
 
-    /**
-     * Records durably that a file which a switch has just published may be corrupt, and requests its repair. Requires
-     * the store's lock.
-     */
+    /** Records durably that a published file may be corrupt, and requests its repair. Requires the store's lock. */
     void publishedInDoubt(PublishedFile file) {
         try {
             doubt(file);
@@ -402,12 +393,7 @@ final class ContentInspector {
 
     /** Records in the journal that the file may be corrupt. Requires the store's lock. */
     private void doubt(PublishedFile file) throws StorageException {
-        Sha256 sha256 = file.entry().sha256();
         kept.doubt(file.entry(), file.stamp().inode());
-        // Delete the stored digests only if no other path has this content, because reading such a path needs them.
-        if (journal.withContent(sha256).allMatch(other -> other.path().equals(file.path()))) {
-            digests.dropPrefixes(sha256, file.entry().sizeBytes());
-        }
         record(file.doubted());
     }
 
@@ -613,39 +599,26 @@ final class ContentInspector {
         }
     }
 
-    /**
-     * Returns the digests of an open file that is trusted, and rebuilds them if they are missing. Returns null if that
-     * finds damage.
-     */
+    /** Hashes an open file that is trusted, and stores its digests. Returns null if the file is damaged. */
     @Nullable
-    PrefixDigests digestsOf(Disk.Reader in, FilePath path, Sha256 sha256) throws StorageException {
-        PrefixDigests known = digests.find(sha256, in.stamp().sizeBytes());
-        if (known != null) {
-            return known;
+    PrefixDigests rebuildDigests(Disk.Reader in, FilePath path, Sha256 sha256, long bytesPerSecond)
+            throws StorageException, InterruptedException {
+        PrefixDigests found = hasher.hash(path.value(), in, bytesPerSecond).digests();
+        if (!found.whole().equals(sha256)) {
+            parts.log().failure(LOG, "{} is damaged on this disk, as the hash for its checksums has shown", path);
+            doubt(sha256, in.stamp());
+            return null;
         }
-        rebuilding.lock();
-        try {
-            known = digests.find(sha256, in.stamp().sizeBytes());
-            known = known != null ? known : hasher.hash(path.value(), in, 0).digests();
-            if (!known.whole().equals(sha256)) {
-                doubt(sha256, in.stamp());
-                return null;
-            }
-            trySave(known, path);
-            return known;
-        } catch (InterruptedException e) {
-            throw interrupted("Hashing " + path, e);
-        } finally {
-            rebuilding.unlock();
-        }
+        trySave(found);
+        return found;
     }
 
     /** Stores the digests of an intact file. A failure, such as a full disk, must not make that file look damaged. */
-    private void trySave(PrefixDigests found, FilePath path) {
+    private void trySave(PrefixDigests found) {
         try {
             digests.save(found);
         } catch (StorageException e) {
-            parts.log().failure(LOG, "cannot store the digests of {}; the next hash of the file tries again", path, e);
+            parts.cacheUnsaved(found, e);
         }
     }
 }

@@ -9,7 +9,10 @@ import org.jspecify.annotations.Nullable;
 
 /** The complete files that this node can send to peers. Thread-safe; the methods block on the disk. */
 public interface FileSource {
-    /** Opens a complete copy of this content of {@code path} for a peer or a reader. */
+    /**
+     * Opens a complete copy of this content of {@code path} for a peer or another reader that hashes it. Needs no
+     * checksums, but waits for a hash if the prefix digests are lost.
+     */
     Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException;
 
     /** The result of {@link #open}. The opened copy may be published or kept. */

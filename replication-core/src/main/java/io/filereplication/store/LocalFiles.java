@@ -3,13 +3,13 @@ package io.filereplication.store;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
-import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
 import io.filereplication.trash.TrashLimits;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.function.ObjLongConsumer;
 import java.util.stream.Stream;
@@ -32,11 +32,16 @@ import org.jspecify.annotations.Nullable;
  */
 public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseable {
     /**
-     * Takes over a file that {@link #open} has returned for {@code entry}, and returns it for a reader that does not
-     * hash it. A read of a damaged block fails, and starts the repair. This call hashes nothing, so a file of more than
-     * one chunk stays unverified while its checksums are missing.
+     * Like {@link #open}, for a reader that does not hash the file. A read of a damaged block fails, and starts the
+     * repair. If the checksums are lost, waits for a hash of the file, and does not open it if that finds damage.
      */
-    OpenFile verifying(FileEntry entry, OpenFile file) throws StorageException;
+    Opening openVerified(FileEntry entry) throws StorageException;
+
+    /**
+     * Starts the hash for which {@link #openVerified} would wait, if there is one, and completes at its end. Ending the
+     * future does not stop the hash. The callbacks must not block.
+     */
+    CompletableFuture<?> awaitChecksums(FileEntry entry) throws StorageException;
 
     // Status.
 

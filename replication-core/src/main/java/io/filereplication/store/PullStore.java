@@ -75,6 +75,12 @@ public interface PullStore extends StoreQueries, FileSource {
      */
     Presence verify(FileEntry entry, long bytesPerSecond) throws StorageException, InterruptedException;
 
+    /**
+     * Hashes the published file of this entry if its stored digests or checksums are lost. Reads at most
+     * {@code bytesPerSecond}, and no reader waits for this hash. Requests the repair of a damaged file.
+     */
+    void buildChecksums(FileEntry entry, long bytesPerSecond) throws StorageException, InterruptedException;
+
     /** The result of comparing a path with a content. */
     enum Presence {
         /** The path has the content, and the file is unchanged since it was verified. */

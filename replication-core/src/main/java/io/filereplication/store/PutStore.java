@@ -32,18 +32,15 @@ public interface PutStore extends StoreQueries, FileSource {
      * Writes the bytes of {@code parts}, one after another, as the content of {@code path}, and verifies each part. The
      * first parts may have been concatenated and verified already, and are then not opened.
      *
-     * @throws StorageException like {@link #beginPut}, or the result of {@link Sources#damaged}
+     * @throws StorageException like {@link #beginPut}, or if a part is damaged. Its repair is then requested
      */
     PendingFile concatenate(FilePath path, List<FileEntry> parts, Sources sources)
             throws IOException, StorageException, InterruptedException;
 
     /** Supplies the parts of {@link #concatenate}, on the thread of its caller. */
     interface Sources {
-        /** Opens a part, and may wait until it is here. */
+        /** Opens a part with {@link FileSource#open}, and may wait until it is here. */
         OpenFile open(FileEntry part) throws IOException, StorageException, InterruptedException;
-
-        /** Requests the repair of a part, and returns the failure of the concatenation. */
-        StorageException damaged(FileEntry part) throws StorageException;
     }
 
     // Files that are registered in place.

@@ -17,6 +17,7 @@ import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.OpenBytes;
 import io.filereplication.disk.SpaceReservations;
+import io.filereplication.disk.VerifiedFile;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.PutStore.Placed;
 import java.io.IOException;
@@ -97,7 +98,8 @@ final class Puts {
             for (FileEntry part : list.subList(concatenation.count(), list.size())) {
                 try (OpenFile in = sources.open(part)) {
                     if (!concatenation.appendChecked(part, in::read, space)) {
-                        throw sources.damaged(part);
+                        contents.damageWasRead(part, in);
+                        throw VerifiedFile.damaged(part);
                     }
                 }
             }

@@ -10,6 +10,7 @@ import java.time.InstantSource;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.function.LongFunction;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
@@ -25,6 +26,7 @@ import java.util.function.Supplier;
  * @param endRound writes the end of this round into the log; completes when that entry is applied here. Must not block,
  *     or need a thread that writes files, because those may wait for it
  * @param scheduler runs background tasks and parallel fsyncs, and creates locks
+ * @param hashing hashes the files whose readers wait for lost checksums; see {@link Store#HASH_THREADS}
  * @param clock the time of deletions
  */
 public record StoreHost(
@@ -35,6 +37,7 @@ public record StoreHost(
         LongSupplier round,
         LongFunction<CompletableFuture<?>> endRound,
         Scheduler scheduler,
+        Executor hashing,
         InstantSource clock) {
     public StoreHost {
         Objects.requireNonNull(group, "group");
@@ -44,10 +47,11 @@ public record StoreHost(
         Objects.requireNonNull(round, "round");
         Objects.requireNonNull(endRound, "endRound");
         Objects.requireNonNull(scheduler, "scheduler");
+        Objects.requireNonNull(hashing, "hashing");
         Objects.requireNonNull(clock, "clock");
     }
 
-    /** Creates a host whose rounds are those of the manifest. */
+    /** Creates a host whose rounds are those of the manifest, and which hashes on {@code scheduler}. */
     public StoreHost(
             GroupId group,
             NodeId self,
@@ -56,7 +60,7 @@ public record StoreHost(
             LongFunction<CompletableFuture<?>> endRound,
             Scheduler scheduler,
             InstantSource clock) {
-        this(group, self, manifest, wanted, manifest::round, endRound, scheduler, clock);
+        this(group, self, manifest, wanted, manifest::round, endRound, scheduler, scheduler::executeSoon, clock);
     }
 
     /** Selects the files that this node needs. Must not do I/O, because the apply thread also calls it. */

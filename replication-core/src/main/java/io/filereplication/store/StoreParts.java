@@ -16,6 +16,8 @@ import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.locks.Lock;
 import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The shared parts of a {@link Store}. The lock {@code switching} is held while published names or the journal change.
@@ -36,6 +38,7 @@ record StoreParts(
         NodeLog log,
         Lock switching,
         List<Consumer<Switched>> watchers) {
+    private static final Logger LOG = LoggerFactory.getLogger(StoreParts.class);
 
     static StoreParts of(Disk disk, StoreHost host, Journal journal, NodeLog log, TrashLimits limits)
             throws StorageException {
@@ -115,11 +118,27 @@ record StoreParts(
     /**
      * Stores the digests of a file, and frees an inode for them if the disk has none left. The caller must not hold
      * {@link #switching}.
+     *
+     * @throws StorageException only if the disk is full or the thread is interrupted, because the file is usable
+     *     without stored digests
      */
     void saveDigests(PrefixDigests content) throws StorageException {
-        space.withSpace(0, () -> {
-            digests.save(content);
-            return content;
-        });
+        try {
+            space.withSpace(0, () -> {
+                digests.save(content);
+                return content;
+            });
+        } catch (StorageException e) {
+            if (e.kind() == StorageException.Kind.NO_ROOM || e.kind() == StorageException.Kind.INTERRUPTED) {
+                throw e;
+            }
+            cacheUnsaved(content, e);
+        }
+    }
+
+    /** Keeps digests in memory that the disk has rejected, because each open would otherwise hash their file. */
+    void cacheUnsaved(PrefixDigests content, StorageException failure) {
+        digests.remember(content);
+        log.failure(LOG, "cannot store the checksums of {}; its next hash tries again", content.whole(), failure);
     }
 }

@@ -10,7 +10,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
-import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.disk.MemoryDisk;
@@ -163,17 +162,9 @@ final class ConcatenationsTest {
 
     /** Concatenates the parts as the origin does, and returns the bytes of the result. */
     private byte[] complete(List<FileEntry> parts) throws Exception {
-        PutStore.Sources sources = new PutStore.Sources() {
-            @Override
-            public OpenFile open(FileEntry part) throws StorageException {
-                opened.add(part);
-                return ((Opening.Opened) store.open(part.path(), part.sha256(), part.sizeBytes())).file();
-            }
-
-            @Override
-            public StorageException damaged(FileEntry part) {
-                return new StorageException("damaged: " + part.path());
-            }
+        PutStore.Sources sources = part -> {
+            opened.add(part);
+            return ((Opening.Opened) store.open(part.path(), part.sha256(), part.sizeBytes())).file();
         };
         try (PendingFile file = store.concatenate(OBJECT.path(), parts, sources)) {
             file.sync();
@@ -272,7 +263,7 @@ final class ConcatenationsTest {
         releaseWorkers();
 
         assertThat(copySizes()).isEmpty();
-        assertThatThrownBy(() -> complete(parts)).hasMessage("damaged: " + part("u", number));
+        assertThatThrownBy(() -> complete(parts)).hasMessageContainingAll(part("u", number) + "@", "is damaged");
         assertThat(store.isPutting()).isFalse();
     }
 

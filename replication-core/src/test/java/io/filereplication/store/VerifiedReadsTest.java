@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
 import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
@@ -20,16 +21,20 @@ import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Random;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Predicate;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests the reads of {@link LocalFiles#verifying}, and the life of the stored checksums. */
+/** Tests the reads of {@link LocalFiles#openVerified}, and the life of the stored checksums. */
 final class VerifiedReadsTest {
     private static final byte[] LARGE = bytes(CHUNK_BYTES + BLOCK_BYTES + 17, 1);
 
@@ -55,9 +60,23 @@ final class VerifiedReadsTest {
     }
 
     private OpenFile open(FileEntry entry) throws StorageException {
-        Opening opening = store.open(entry.path(), entry.sha256(), entry.sizeBytes());
+        return opened(store.openVerified(entry));
+    }
+
+    private OpenFile openForPeer(FileEntry entry) throws StorageException {
+        return opened(store.open(entry.path(), entry.sha256(), entry.sizeBytes()));
+    }
+
+    private static OpenFile opened(Opening opening) {
         assertThat(opening).isInstanceOf(Opening.Opened.class);
-        return store.verifying(entry, ((Opening.Opened) opening).file());
+        return ((Opening.Opened) opening).file();
+    }
+
+    /** From now on, the store's tasks wait in the returned list. */
+    private List<Runnable> holdTasks() {
+        List<Runnable> tasks = new CopyOnWriteArrayList<>();
+        fixture.scheduler.executeWith(tasks::add);
+        return tasks;
     }
 
     private static byte[] read(OpenFile file, long position, int length) throws StorageException {
@@ -144,6 +163,28 @@ final class VerifiedReadsTest {
         assertThat(disk.list(Names.CHECKSUMS)).isEmpty();
     }
 
+    @ParameterizedTest
+    @ValueSource(ints = {100, CHUNK_BYTES + 1})
+    void damageInAnOldInodeLeavesTheRepairedFileReadable(int size) throws Exception {
+        byte[] content = bytes(size, 2);
+        FileEntry entry = fixture.pull(store, "a", content, 1);
+        disk.rot("a", 5);
+        try (OpenFile first = open(entry);
+                OpenFile second = open(entry)) {
+            OpenFile copied = openForPeer(entry);
+            assertThatThrownBy(() -> read(first, 0, 10)).hasMessageContaining("is damaged");
+            assertThat(store.verify(entry, 0)).isEqualTo(Presence.ABSENT);
+            fixture.pull(store, "a", content, 1);
+            fixture.toVerify.clear();
+
+            assertThatThrownBy(() -> read(second, 0, 10)).hasMessageContaining("is damaged");
+            assertThatThrownBy(() -> store.concatenate(FilePath.of("copy"), List.of(entry), _ -> copied))
+                    .hasMessageContaining("is damaged");
+        }
+        assertReadable(entry, content);
+        assertThat(fixture.toVerify).isEmpty();
+    }
+
     @Test
     void eachStreamAndChannelReadsItsBlockOnce() throws Exception {
         FileEntry entry = fixture.pull(store, "a", LARGE, 1);
@@ -177,20 +218,104 @@ final class VerifiedReadsTest {
     }
 
     @Test
-    void aLargeFileWithoutChecksumsIsReadWithoutAHash() throws Exception {
+    void aDamagedFileWithoutChecksumsIsNotOpened() throws Exception {
         FileEntry entry = pullWithoutChecksums();
+        disk.rot("a", LARGE.length - 1);
 
-        disk.rot("a", LARGE.length - 1); // a hash would find this
-        try (OpenFile file = open(entry)) {
-            assertThat(read(file, 0, CHUNK_BYTES)).isEqualTo(Arrays.copyOf(LARGE, CHUNK_BYTES));
-        }
-        assertThat(fixture.toVerify).isEmpty();
+        assertThat(store.openVerified(entry)).isInstanceOf(Opening.NotReady.class);
+
+        assertThat(fixture.toVerify).containsExactly(entry);
+        assertThat(store.isPublished(entry)).isFalse();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {Names.DIGESTS, Names.CHECKSUMS})
+    void theFirstOpenRebuildsALostFileAsItWas(String directory) throws Exception {
+        FileEntry entry = fixture.pull(store, "a", LARGE, 1);
+        String name = directory + "/" + entry.sha256().hex();
+        byte[] stored = disk.bytes(name);
+        disk.delete(name);
+
+        assertReadable(entry, LARGE);
+
+        assertThat(disk.bytes(name)).isEqualTo(stored);
+        assertDamageIsFound(entry);
+    }
+
+    @Test
+    void readersShareOneHashWhichOutlivesThoseThatGiveUp() throws Exception {
+        FileEntry entry = pullWithoutChecksums();
+        List<Runnable> tasks = holdTasks();
+
+        store.awaitChecksums(entry).cancel(true);
+        fixture.scheduler.whileAsleep(_ -> Thread.currentThread().interrupt());
+        assertThatThrownBy(() -> open(entry))
+                .isInstanceOfSatisfying(
+                        StorageException.class, e -> assertThat(e.kind()).isEqualTo(StorageException.Kind.INTERRUPTED));
+        assertThat(Thread.interrupted()).isTrue();
+        CompletableFuture<?> patient = store.awaitChecksums(entry);
+
+        assertThat(patient).isNotDone();
+        assertThat(tasks).hasSize(1);
+        tasks.removeFirst().run();
+        assertThat(patient).isCompleted();
+        assertReadable(entry, LARGE);
+        assertThat(tasks).isEmpty();
+    }
+
+    @Test
+    void aHashDelaysNeitherPeersNorTheReadersOfOtherFiles() throws Exception {
+        FileEntry slow = pullWithoutChecksums();
+        byte[] content = bytes(LARGE.length, 2);
+        FileEntry other = fixture.pull(store, "b", content, 2);
+        disk.delete(checksumsOf(other));
+        List<Runnable> tasks = holdTasks();
+        openForPeer(slow).close();
+        assertThat(tasks).isEmpty();
+        CompletableFuture<?> waiting = store.awaitChecksums(slow);
+
+        openForPeer(slow).close();
+        fixture.scheduler.executeWith(Runnable::run);
+        assertReadable(other, content);
+
+        assertThat(waiting).isNotDone();
+    }
+
+    @Test
+    void closingTheStoreFailsTheReadersThatWaitForAHash() throws Exception {
+        FileEntry entry = pullWithoutChecksums();
+        holdTasks();
+        CompletableFuture<?> waiting = store.awaitChecksums(entry);
+
+        store.close();
+
+        assertThat(waiting).isCompletedExceptionally();
+    }
+
+    @Test
+    void aFileThatIsNotHereNeedsNoHash() throws Exception {
+        holdTasks();
+
+        assertThat(store.awaitChecksums(StoreFixture.entry("a", LARGE, 1, StoreFixture.OTHER)))
+                .isCompleted();
+    }
+
+    @Test
+    void theBackgroundHashesOnlyFilesWithoutChecksumsAndKeepsItsRate() throws Exception {
+        FileEntry entry = pullWithoutChecksums();
+        long begun = fixture.scheduler.nanoTime();
+
+        store.buildChecksums(entry, LARGE.length / 10);
+        assertThat(disk.bytes(checksumsOf(entry))).isNotNull();
+        store.buildChecksums(entry, LARGE.length / 10);
+
+        assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - begun).toSeconds())
+                .isEqualTo(10);
     }
 
     @Test
     void aLargeFileWithoutChecksumsGetsThemFromAVerification() throws Exception {
         FileEntry entry = pullWithoutChecksums();
-        assertReadable(entry, LARGE);
 
         assertThat(store.verify(entry, 0)).isEqualTo(Presence.HERE);
         assertDamageIsFound(entry);
@@ -207,13 +332,13 @@ final class VerifiedReadsTest {
 
     @ParameterizedTest
     @ValueSource(ints = {0, 11, 19, 20, 100, 127})
-    void damagedChecksumsAreIgnoredUntilAVerificationReplacesThem(int offset) throws Exception {
+    void theFirstOpenReplacesDamagedChecksums(int offset) throws Exception {
         FileEntry entry = fixture.pull(store, "a", LARGE, 1);
         disk.rot(checksumsOf(entry), offset);
 
         assertReadable(entry, LARGE);
 
-        assertThat(store.verify(entry, 0)).isEqualTo(Presence.HERE);
+        restart();
         assertDamageIsFound(entry);
     }
 
@@ -228,12 +353,31 @@ final class VerifiedReadsTest {
         assertReadable(entry, LARGE);
     }
 
-    @Test
-    void unreadableChecksumsAreIgnored() throws Exception {
+    @ParameterizedTest
+    @ValueSource(strings = {Names.DIGESTS, Names.CHECKSUMS})
+    void aFileWithUnreadableChecksumsIsHashedOnceAndVerified(String directory) throws Exception {
         FileEntry entry = fixture.pull(store, "a", LARGE, 1);
-        disk.failReads(name -> name.contains(Names.CHECKSUMS));
+        disk.failReads(name -> name.contains(directory));
 
         assertReadable(entry, LARGE);
+        assertDamageIsFound(entry); // by the read, and not by a second hash
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {Names.DIGESTS, Names.CHECKSUMS})
+    void aFileWithUnwritableChecksumsIsPulledReadAndRepaired(String directory) throws Exception {
+        Predicate<String> isRejected = step -> step.contains(directory + "/");
+        disk.failWhen(StorageException.Kind.FAILED, isRejected);
+        FileEntry entry = fixture.pull(store, "a", LARGE, 1);
+        assertReadable(entry, LARGE);
+        restart();
+        disk.failWhen(StorageException.Kind.FAILED, isRejected);
+
+        assertReadable(entry, LARGE);
+        assertDamageIsFound(entry);
+
+        assertThat(store.isPublished(entry)).isFalse();
+        assertReadable(fixture.pull(store, "a", LARGE, 1), LARGE);
     }
 
     @Test
