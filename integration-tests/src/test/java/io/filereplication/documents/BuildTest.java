@@ -22,6 +22,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** Checks the stages and tiers of CI, and the parts of the build that repeat a list from another file. */
 class BuildTest {
+    private static final String OLDER_RATIS = "-Dratis.version=3.3.0";
     private static final String PROPERTY = "([a-z0-9]+(?:\\.[a-z0-9-]+)+)";
     /** A benchmark prints the options that it reads with these methods, so the documents name only some of them. */
     private static final String PRINTED_OPTION = "\\b(?:numbers?|rows|seconds|selected)\\(\\s*\"" + PROPERTY + "\"";
@@ -75,7 +76,7 @@ class BuildTest {
     @EnabledOnOs(OS.LINUX)
     void eachSetOfSlowTestsRunsInExactlyOneStage(String arguments, String profiles) throws Exception {
         List<String> commands = runScript(arguments).stream()
-                .filter(command -> command.contains("prebuilt"))
+                .filter(command -> command.contains("prebuilt") && !command.contains(OLDER_RATIS))
                 .toList();
 
         assertThat(commands).allMatch(command -> command.contains(profiles));
@@ -90,6 +91,20 @@ class BuildTest {
                 .singleElement()
                 .asString()
                 .contains(" verify ");
+    }
+
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void theSecondTierRunsExistingTestsOnTheOlderRatis() throws Exception {
+        assertThat(runScript("")).noneMatch(command -> command.contains(OLDER_RATIS));
+        List<String> commands = runScript("all").stream()
+                .filter(command -> command.contains(OLDER_RATIS))
+                .toList();
+
+        // Maven ignores a name that matches no class, if another one matches.
+        assertThat(find("[=,](\\w+(?:Test|IT))\\b", String.join("\n", commands)))
+                .contains("FullDisksIT")
+                .allSatisfy(test -> assertThat(ReadmeTest.source(test)).contains("class " + test));
     }
 
     @Test
