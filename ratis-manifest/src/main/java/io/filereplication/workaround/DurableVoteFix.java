@@ -131,6 +131,10 @@ public final class DurableVoteFix {
 
         /** The directories may be new, or a process may have been killed between its rename and its sync. */
         private synchronized RaftStorageMetadata syncFound() throws IOException {
+            RaftStorageMetadata known = durable;
+            if (known != null) {
+                return known; // Another thread has synced meanwhile.
+            }
             RaftStorageMetadata found = file.getMetadata();
             Path root = directory.getRoot().toPath().toAbsolutePath();
             DurableFiles.LOCAL.syncAll(directory.getCurrentDir().toPath(), root, root.resolveSibling("."));

@@ -92,8 +92,9 @@ final class ParticipationTest {
     }
 
     @BeforeEach
-    void createDirectory() throws IOException {
+    void createDirectories() throws IOException {
         Files.createDirectory(root.resolve(FilePath.RESERVED_SEGMENT));
+        Files.createDirectory(root.resolve("current"));
     }
 
     /** Starts a process whose log ends at this index, or is empty for -1. */
