@@ -135,8 +135,13 @@ public final class AppendEntriesFix implements ServerInterceptor {
         });
     }
 
+    /** Returns true if all entries of this open log are on the disk, which is never so after a failed write. */
+    public boolean hasWrittenItsLog(RaftServer.Division division) {
+        return isFlushed(division.getRaftLog(), lastOnDisk(division.getRaftLog()));
+    }
+
     /** Returns true if the log ends at or before {@code onDisk}. Only such a log may be truncated. */
-    static boolean isFlushed(RaftLog log, long onDisk) {
+    private static boolean isFlushed(RaftLog log, long onDisk) {
         TermIndex last = log.getLastEntryTermIndex();
         return last == null || last.getIndex() <= onDisk;
     }
@@ -199,9 +204,10 @@ public final class AppendEntriesFix implements ServerInterceptor {
 
     private long lastOnDisk(RaftServer running, RaftGroupIdProto group) {
         RaftLog log = log(running, group);
-        if (log == null) {
-            return RaftLog.INVALID_LOG_INDEX;
-        }
+        return log == null ? RaftLog.INVALID_LOG_INDEX : lastOnDisk(log);
+    }
+
+    private long lastOnDisk(RaftLog log) {
         // Must be read before the flush index, which is right when a replacement has ended.
         long unreplaced = replacements.getOrDefault(log, List.of()).stream()
                 .mapToLong(first -> first - 1)

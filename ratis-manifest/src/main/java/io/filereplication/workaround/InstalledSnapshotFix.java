@@ -36,9 +36,6 @@ import org.slf4j.LoggerFactory;
  * log that ends before the snapshot, and removes all of it. If the log has the same entry there, it needs no snapshot:
  * the fix tells Ratis that this entry is committed, and Ratis tells the leader. Otherwise Ratis would close the group
  * on this server at the next entry.
- *
- * <p>The fix also rejects a snapshot until all entries are on the disk, because an installation drops the queued writes
- * of the log (RATIS-2902).
  */
 public final class InstalledSnapshotFix extends SnapshotInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(InstalledSnapshotFix.class);
@@ -70,7 +67,7 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
     @Override
     protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, InterceptedCall<?, ?> call) {
         if (!isReadyFor(request)) {
-            call.reject("The log must first write its queued entries, or remove those that were never committed");
+            call.reject("Removes log entries that were never committed");
         }
         return request;
     }
@@ -88,9 +85,6 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
         if (before != null && !before.isDone()) {
             return false;
         }
-        if (!AppendEntriesFix.isFlushed(log, log.getFlushIndex())) {
-            return false; // Ratis would drop the queued writes, and a failed log would only pretend to truncate.
-        }
         TermIndex end = endOfSnapshot(request, running, id);
         TermIndex own = end == null ? null : log.getTermIndex(end.getIndex());
         if (end == null || own == null || end.getIndex() <= log.getLastCommittedIndex()) {
@@ -100,6 +94,7 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
             log.updateCommitIndex(end.getIndex(), end.getTerm(), false);
             return log.getLastCommittedIndex() >= end.getIndex();
         }
+        // A failed log would only pretend to truncate, but EarlySnapshotFix rejects its requests.
         LOG.warn(
                 "{}: group {} gets a snapshot up to {}, and removes its log from {} on, which was never committed",
                 running.getId(),

@@ -217,6 +217,29 @@ public final class PrivateAccess {
             "pause writes until that member has caught up",
             method("StateMachineUpdater", "shouldTakeSnapshot", boolean.class));
 
+    static final PrivateAccess CAMPAIGN_END = new PrivateAccess(
+            "a candidate whose thread pauses for an election timeout may become a second leader",
+            "raise raft.server.rpc.timeout.min above the longest pause of a thread",
+            field("RaftServerImpl", "state", Object.class),
+            field("RaftServerImpl", "role", Object.class),
+            field("ServerState", "votedFor", Object.class),
+            field("RoleInfo", "followerState", AtomicReference.class),
+            field("FollowerState", "outstandingOp", Number.class),
+            method(
+                    "RaftServerImpl",
+                    "changeToFollowerAndPersistMetadata",
+                    Future.class,
+                    long.class,
+                    boolean.class,
+                    Object.class));
+
+    static final PrivateAccess SNAPSHOT_LOAD = new PrivateAccess(
+            "a member that gets a snapshot while it loads the previous one may apply no further entries",
+            "restart that member then",
+            method("RaftServerImpl", "getState", Object.class),
+            method("ServerState", "getStateMachineUpdater", Object.class),
+            field("StateMachineUpdater", "state", Enum.class));
+
     static final PrivateAccess REMOVED_LEADER = onLeader(
             "a leader that has removed itself may hang while it closes its group",
             "transfer the leadership before you remove the leader",
@@ -248,7 +271,9 @@ public final class PrivateAccess {
 
     private static final List<PrivateAccess> ALL = List.of(
             DURABLE_VOTE,
+            CAMPAIGN_END,
             ELECTION_PAUSE,
+            SNAPSHOT_LOAD,
             LISTENER_STAGING,
             LISTENER_ROLE,
             INITIAL_PEERS,

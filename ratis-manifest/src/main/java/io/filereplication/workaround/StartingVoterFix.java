@@ -22,13 +22,17 @@ public final class StartingVoterFix {
         PrivateAccess.VOTER_START.use(division, ratis -> {
             synchronized (division) {
                 if (((AtomicBoolean) ratis.call(division, "startComplete")).get() && isStarting(division)) {
-                    if (!isVoter(division)) {
-                        pause.add(ElectionPause.Reason.NOT_A_VOTER, division);
-                    }
+                    pauseUnlessVoter(division, pause);
                     var _ = ratis.call(division, "startAsPeer", RaftPeerRole.FOLLOWER);
                 }
             }
         });
+    }
+
+    static void pauseUnlessVoter(RaftServer.Division division, ElectionPause pause) {
+        if (!isVoter(division)) {
+            pause.add(ElectionPause.Reason.NOT_A_VOTER, division);
+        }
     }
 
     /** May wait for the lock of the group. */

@@ -11,6 +11,7 @@ import io.filereplication.plugin.LocalCluster;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
@@ -19,12 +20,15 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
+import org.apache.ratis.proto.RaftProtos.FileChunkProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotReplyProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.SnapshotChunkProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotResult;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.proto.RaftProtos.RequestVoteReplyProto;
 import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
 import org.apache.ratis.proto.RaftProtos.StartLeaderElectionRequestProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
@@ -36,10 +40,12 @@ import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.thirdparty.io.grpc.netty.NettyChannelBuilder;
 import org.apache.ratis.thirdparty.io.grpc.stub.StreamObserver;
+import org.apache.ratis.util.MD5FileUtil;
 import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 
@@ -154,6 +160,25 @@ final class PlayedPeers implements AutoCloseable {
                         .build()));
     }
 
+    /** Sends a complete snapshot of one empty file, with the name that {@code SimpleStateMachineStorage} expects. */
+    InstallSnapshotResult installSnapshot(LogEntryProto last) throws Exception {
+        FileChunkProto.Builder file = FileChunkProto.newBuilder()
+                .setFilename("sm/" + SimpleStateMachineStorage.getSnapshotFileName(last.getTerm(), last.getIndex()))
+                .setFileDigest(ByteString.copyFrom(MD5FileUtil.newMD5().digest()))
+                .setDone(true);
+        InstallSnapshotRequestProto request = InstallSnapshotRequestProto.newBuilder()
+                .setServerRequest(fromLeader(last.getTerm()))
+                .setLeaderTerm(last.getTerm())
+                .setSnapshotChunk(SnapshotChunkProto.newBuilder()
+                        .setRequestId(UUID.randomUUID().toString())
+                        .setTermIndex(TermIndex.valueOf(last).toProto())
+                        .addFileChunks(file)
+                        .setDone(true))
+                .build();
+        return replyTo(call(RaftServerProtocolServiceGrpc.newStub(channel)::installSnapshot, request))
+                .getResult();
+    }
+
     /** Makes the server a candidate in the next term, as a leader does that hands over. */
     void startElection(LogEntryProto last) throws IOException {
         server.startLeaderElection(StartLeaderElectionRequestProto.newBuilder()
@@ -164,13 +189,22 @@ final class PlayedPeers implements AutoCloseable {
 
     /** Returns true if the server votes for a candidate whose log ends with {@code last}. */
     boolean votesFor(long term, LogEntryProto last) throws IOException {
-        return server.requestVote(RequestVoteRequestProto.newBuilder()
-                        .setServerRequest(from("n2"))
-                        .setCandidateTerm(term)
-                        .setCandidateLastEntry(TermIndex.valueOf(last).toProto())
-                        .build())
-                .getServerReply()
-                .getSuccess();
+        return server.requestVote(candidacy(term, last)).getServerReply().getSuccess();
+    }
+
+    /** Unlike {@link #votesFor}, sends the request through the interceptors. */
+    CompletableFuture<RequestVoteReplyProto> requestVote(long term, LogEntryProto last) {
+        return CompletableFuture.supplyAsync(
+                () -> RaftServerProtocolServiceGrpc.newBlockingStub(channel).requestVote(candidacy(term, last)),
+                Thread::startVirtualThread);
+    }
+
+    private RequestVoteRequestProto candidacy(long term, LogEntryProto last) {
+        return RequestVoteRequestProto.newBuilder()
+                .setServerRequest(from("n2"))
+                .setCandidateTerm(term)
+                .setCandidateLastEntry(TermIndex.valueOf(last).toProto())
+                .build();
     }
 
     RaftLog log() throws IOException {

@@ -1,0 +1,93 @@
+package io.filereplication.workaround;
+
+import java.util.Collections;
+import java.util.Map;
+import java.util.WeakHashMap;
+import java.util.function.Function;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
+import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.util.LifeCycle;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Keeps a group open on a server that is being added to it. Ratis starts the election timer of such a server with a
+ * heartbeat, which can overtake the entry that makes the server a voter. If the timer expires first, the server
+ * concludes that it was removed, and closes the group. The others still complete the change, and then list a voter that
+ * never replies.
+ *
+ * <p>The fix pauses the elections of that server while it is not a voter. The server still votes. Once its membership
+ * is committed, the fix has no further effect, so a removal closes the group as usual.
+ */
+public final class JoiningVoterFix implements ServerInterceptor {
+    private final Function<RaftGroupId, RaftServer.@Nullable Division> divisions;
+    private final Map<RaftServer.Division, ElectionPause> joining = Collections.synchronizedMap(new WeakHashMap<>());
+
+    /** {@code divisions} returns null for a group that is missing, or that has an {@link ElectionPause} already. */
+    public JoiningVoterFix(Function<RaftGroupId, RaftServer.@Nullable Division> divisions) {
+        this.divisions = divisions;
+    }
+
+    @Override
+    public <Q, R> ServerCall.Listener<Q> interceptCall(
+            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
+        return new SimpleForwardingServerCallListener<>(handler.startCall(call, headers)) {
+            @Override
+            public void onMessage(Q message) {
+                RaftServer.Division division = switch (message) {
+                    case AppendEntriesRequestProto request -> receiver(request.getServerRequest());
+                    case InstallSnapshotRequestProto request -> receiver(request.getServerRequest());
+                    default -> null;
+                };
+                // The request may start the timer, and it may change the configuration.
+                update(division);
+                super.onMessage(message);
+                update(division);
+            }
+        };
+    }
+
+    private RaftServer.@Nullable Division receiver(RaftRpcRequestProto request) {
+        return divisions.apply(RaftGroupId.valueOf(request.getRaftGroupId().getId()));
+    }
+
+    /** A server that is not a member stays in the state {@code STARTING} until a leader starts its timer. */
+    private @Nullable ElectionPause pauseIfJoining(RaftServer.Division division) {
+        return division.getInfo().getLifeCycleState() == LifeCycle.State.STARTING
+                ? joining.computeIfAbsent(division, _ -> new ElectionPause())
+                : joining.get(division);
+    }
+
+    private void update(RaftServer.@Nullable Division division) {
+        if (division == null || pauseIfJoining(division) == null) {
+            return;
+        }
+        synchronized (division) {
+            ElectionPause pause = pauseIfJoining(division);
+            if (pause == null) {
+                return; // Another request has seen the commit meanwhile.
+            }
+            StartingVoterFix.pauseUnlessVoter(division, pause);
+            StartingVoterFix.resumeIfVoter(division, pause);
+            if (isRunning(division) && !pause.has(ElectionPause.Reason.NOT_A_VOTER) && isCommitted(division)) {
+                joining.remove(division);
+            }
+        }
+    }
+
+    private static boolean isRunning(RaftServer.Division division) {
+        return division.getInfo().getLifeCycleState() == LifeCycle.State.RUNNING;
+    }
+
+    private static boolean isCommitted(RaftServer.Division division) {
+        return division.getRaftConf().getLogEntryIndex()
+                <= division.getRaftLog().getLastCommittedIndex();
+    }
+}

@@ -1,0 +1,96 @@
+package io.filereplication.workaround;
+
+import static io.filereplication.workaround.PlayedPeers.TIMEOUT;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import java.io.IOException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotResult;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.StateMachineStorage;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
+import org.apache.ratis.util.LifeCycle;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+@Tag("slow")
+class EarlySnapshotFixTest {
+    private final PlayedPeers played = new PlayedPeers();
+    private final CompletableFuture<Boolean> loading = new CompletableFuture<>();
+    private final CompletableFuture<Boolean> released = new CompletableFuture<>();
+
+    @AfterEach
+    void stop() throws IOException {
+        released.complete(true);
+        played.close();
+    }
+
+    /** Without the fix, the member would apply nothing more, and its server would never close. */
+    @Test
+    void aSnapshotWaitsUntilThePreviousOneIsLoaded() throws Exception {
+        LogEntryProto endOfSecond = played.entry(1, 9);
+        played.startApplicationGroup(new LoadingMachine(this::awaitRelease), played.peers);
+        played.installSnapshot(played.entry(1, 5));
+        assertThat(loading).succeedsWithin(TIMEOUT);
+
+        assertThatThrownBy(() -> played.installSnapshot(endOfSecond)).hasMessageContaining("still loading");
+        released.complete(true);
+
+        await().atMost(TIMEOUT)
+                .ignoreExceptions()
+                .until(() -> played.installSnapshot(endOfSecond) == InstallSnapshotResult.SUCCESS);
+        assertThat(played.append(1, 10, endOfSecond, played.entry(1, 10))).isEqualTo(AppendResult.SUCCESS);
+        await().atMost(TIMEOUT).until(() -> played.division().getInfo().getLastAppliedIndex() == 10);
+    }
+
+    private void awaitRelease() {
+        loading.complete(true);
+        released.copy()
+                .completeOnTimeout(false, 2 * TIMEOUT.toSeconds(), TimeUnit.SECONDS)
+                .join();
+    }
+
+    private static final class LoadingMachine extends BaseStateMachine {
+        private final SimpleStateMachineStorage storage = new SimpleStateMachineStorage();
+        private final Runnable afterLoad;
+
+        LoadingMachine(Runnable afterLoad) {
+            this.afterLoad = afterLoad;
+        }
+
+        @Override
+        public void initialize(RaftServer server, RaftGroupId id, RaftStorage raft) throws IOException {
+            super.initialize(server, id, raft);
+            storage.init(raft);
+            getLifeCycle().startAndTransition(() -> {});
+        }
+
+        @Override
+        public void pause() {
+            if (getLifeCycle().compareAndTransition(LifeCycle.State.RUNNING, LifeCycle.State.PAUSING)) {
+                getLifeCycle().transition(LifeCycle.State.PAUSED);
+            }
+        }
+
+        @Override
+        public void reinitialize() {
+            setLastAppliedTermIndex(storage.loadLatestSnapshot().getTermIndex());
+            afterLoad.run();
+            getLifeCycle().startAndTransition(() -> {});
+        }
+
+        @Override
+        public StateMachineStorage getStateMachineStorage() {
+            return storage;
+        }
+    }
+}
