@@ -1,0 +1,76 @@
+package io.filereplication.orders;
+
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServer;
+import org.jspecify.annotations.Nullable;
+
+/** Gets the calls that the {@link Rewriter} inserts, and passes each one to the group for which its thread works. */
+public final class Probes {
+    private static final String GROUP_PREFIX = "group-";
+    private static final int GROUP_NAME_LENGTH =
+            RaftGroupId.emptyGroupId().toString().length();
+
+    private static final Map<String, SearchedGroup> GROUPS = new ConcurrentHashMap<>();
+    private static final ScopedValue<SearchedGroup> CURRENT = ScopedValue.newInstance();
+    /** Ratis names its own threads after their group. */
+    private static final ThreadLocal<@Nullable SearchedGroup> BY_THREAD_NAME = ThreadLocal.withInitial(() -> {
+        String name = Thread.currentThread().getName();
+        int start = name.indexOf(GROUP_PREFIX);
+        int end = start + GROUP_NAME_LENGTH;
+        return start < 0 || end > name.length() ? null : GROUPS.get(name.substring(start, end));
+    });
+
+    private Probes() {}
+
+    static void add(SearchedGroup group) {
+        GROUPS.put(group.id.toString(), group);
+    }
+
+    static void clear() {
+        GROUPS.clear();
+    }
+
+    static @Nullable SearchedGroup find(RaftGroupId id) {
+        return GROUPS.get(id.toString());
+    }
+
+    static void runFor(@Nullable SearchedGroup group, Runnable task) {
+        if (group == null) {
+            task.run();
+        } else {
+            ScopedValue.where(CURRENT, group).run(task);
+        }
+    }
+
+    public static void beforeStep(String place) {
+        SearchedGroup group = CURRENT.isBound() ? CURRENT.get() : BY_THREAD_NAME.get();
+        if (group != null) {
+            group.pauses.reach(place);
+        }
+    }
+
+    public static void afterStart(RaftServer.Division member) {
+        SearchedGroup group = find(member.getMemberId().getGroupId());
+        if (group != null) {
+            group.onStart(member);
+        }
+    }
+
+    public static void beforeApply(RaftServer.Division member, LogEntryProto entry) {
+        SearchedGroup group = find(member.getMemberId().getGroupId());
+        if (group != null) {
+            group.checker.onApplied(
+                    Node.of(member.getId()), entry, member.getInfo().getCurrentTerm());
+        }
+    }
+
+    public static void beforeClose(RaftServer.Division member) {
+        SearchedGroup group = find(member.getMemberId().getGroupId());
+        if (group != null) {
+            group.onClose(member);
+        }
+    }
+}

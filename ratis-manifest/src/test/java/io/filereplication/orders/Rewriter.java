@@ -1,0 +1,196 @@
+package io.filereplication.orders;
+
+import static java.lang.constant.ConstantDescs.CD_String;
+import static java.lang.constant.ConstantDescs.CD_void;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.lang.classfile.ClassFile;
+import java.lang.classfile.ClassHierarchyResolver;
+import java.lang.classfile.ClassModel;
+import java.lang.classfile.ClassTransform;
+import java.lang.classfile.CodeBuilder;
+import java.lang.classfile.CodeElement;
+import java.lang.classfile.CodeTransform;
+import java.lang.classfile.MethodModel;
+import java.lang.classfile.Opcode;
+import java.lang.classfile.instruction.InvokeInstruction;
+import java.lang.classfile.instruction.LineNumber;
+import java.lang.classfile.instruction.MonitorInstruction;
+import java.lang.classfile.instruction.ReturnInstruction;
+import java.lang.constant.ClassDesc;
+import java.lang.constant.MethodTypeDesc;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.function.Predicate;
+import java.util.regex.Pattern;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+
+/**
+ * Writes changed copies of classes into a directory, which precedes the class path of the search. Ratis has no
+ * injection points between the steps that matter, and the product has no switch that removes a workaround.
+ */
+final class Rewriter {
+    private static final String SERVER = "org.apache.ratis.server.impl.RaftServerImpl";
+    private static final String WORKAROUNDS = "io.filereplication.workaround.";
+    private static final List<String> PAUSED = List.of(
+            SERVER,
+            "org.apache.ratis.server.impl.LeaderElection",
+            "org.apache.ratis.server.impl.FollowerState",
+            "org.apache.ratis.server.impl.SnapshotInstallationHandler",
+            "org.apache.ratis.server.leader.LogAppenderBase",
+            "org.apache.ratis.grpc.server.GrpcLogAppender",
+            WORKAROUNDS + "AppendEntriesFix",
+            WORKAROUNDS + "DuplicateEntriesFix",
+            WORKAROUNDS + "EarlySnapshotFix",
+            WORKAROUNDS + "InstalledSnapshotFix",
+            WORKAROUNDS + "LateAppendFix",
+            WORKAROUNDS + "LateCampaignFix",
+            WORKAROUNDS + "SnapshotConfigurationFix");
+    /** The methods that change the state of Raft, or read what another thread changes. */
+    private static final Pattern STEPS = Pattern.compile("(append|change|update|init|truncate|reject|shutdown"
+            + "|newAppend|persist|grant|reload|getLastEntry|getCurrentTerm|getFlushIndex|getTermIndex"
+            + "|getEntryWithData|getPrevious).*");
+
+    private static final ClassDesc PROBES = describe(Probes.class);
+    private static final ClassDesc DIVISION = describe(RaftServer.Division.class);
+    private static final ClassLoader LOADER = Rewriter.class.getClassLoader();
+    private static final ClassFile FORMAT =
+            ClassFile.of(ClassFile.ClassHierarchyResolverOption.of(ClassHierarchyResolver.ofResourceParsing(LOADER)));
+
+    private final Path directory;
+
+    Rewriter(Path directory) {
+        this.directory = directory;
+    }
+
+    /** Makes Ratis and the workarounds call {@link Probes}. */
+    void insertProbes() throws IOException {
+        for (String name : PAUSED) {
+            String simpleName = name.substring(name.lastIndexOf('.') + 1);
+            rewrite(name, ClassTransform.transformingMethodBodies(new StepProbes(simpleName)));
+        }
+        changeServer("start", (code, element) -> {
+            if (element instanceof ReturnInstruction) {
+                code.aload(0).invokestatic(PROBES, "afterStart", MethodTypeDesc.of(CD_void, DIVISION));
+            }
+            code.with(element);
+        });
+        changeServer("close", probeFirst("beforeClose", DIVISION));
+        changeServer("applyLogToStateMachine", probeFirst("beforeApply", DIVISION, describe(LogEntryProto.class)));
+    }
+
+    private void changeServer(String method, CodeTransform change) throws IOException {
+        Predicate<MethodModel> isChanged = each -> each.methodName().equalsString(method);
+        if (read(SERVER).methods().stream().filter(isChanged).count() != 1) {
+            throw new IllegalStateException(SERVER + " must have exactly one method " + method);
+        }
+        rewrite(SERVER, ClassTransform.transformingMethodBodies(isChanged, change));
+    }
+
+    /** The probe gets the server and the arguments of the method. */
+    private static CodeTransform probeFirst(String probe, ClassDesc... parameters) {
+        return new CodeTransform() {
+            @Override
+            public void atStart(CodeBuilder code) {
+                for (int slot = 0; slot < parameters.length; slot++) {
+                    code.aload(slot);
+                }
+                code.invokestatic(PROBES, probe, MethodTypeDesc.of(CD_void, parameters));
+            }
+
+            @Override
+            public void accept(CodeBuilder code, CodeElement element) {
+                code.with(element);
+            }
+        };
+    }
+
+    /** Makes an interceptor of the package {@code workaround} pass all calls on unchanged. */
+    void removeInterceptor(String simpleName) throws IOException {
+        String method = "interceptCall";
+        ClassDesc call = describe(ServerCall.class);
+        ClassDesc headers = describe(Metadata.class);
+        ClassDesc handler = describe(ServerCallHandler.class);
+        ClassDesc listener = describe(ServerCall.Listener.class);
+        ClassTransform withoutMethod = ClassTransform.dropping(element ->
+                element instanceof MethodModel each && each.methodName().equalsString(method));
+        ClassTransform withPassingMethod = ClassTransform.endHandler(type -> type.withMethodBody(
+                method,
+                MethodTypeDesc.of(listener, call, headers, handler),
+                ClassFile.ACC_PUBLIC,
+                code -> code.aload(3)
+                        .aload(1)
+                        .aload(2)
+                        .invokeinterface(handler, "startCall", MethodTypeDesc.of(listener, call, headers))
+                        .areturn()));
+        rewrite(WORKAROUNDS + simpleName, withoutMethod.andThen(withPassingMethod));
+    }
+
+    private void rewrite(String name, ClassTransform transform) throws IOException {
+        byte[] changed = FORMAT.transformClass(read(name), transform);
+        Path copy = directory.resolve(fileOf(name));
+        Files.createDirectories(copy.getParent());
+        Files.write(copy, changed);
+    }
+
+    private ClassModel read(String name) throws IOException {
+        Path copy = directory.resolve(fileOf(name));
+        if (Files.exists(copy)) {
+            return FORMAT.parse(copy);
+        }
+        try (InputStream original = LOADER.getResourceAsStream(fileOf(name))) {
+            if (original == null) {
+                throw new IllegalArgumentException("There is no class " + name);
+            }
+            return FORMAT.parse(original.readAllBytes());
+        }
+    }
+
+    private static String fileOf(String name) {
+        return name.replace('.', '/') + ".class";
+    }
+
+    private static ClassDesc describe(Class<?> type) {
+        return ClassDesc.of(type.getName());
+    }
+
+    /** Inserts a probe before each lock and each step, and names the place after its line. */
+    private static final class StepProbes implements CodeTransform {
+        private final String simpleName;
+        private int line;
+
+        StepProbes(String simpleName) {
+            this.simpleName = simpleName;
+        }
+
+        @Override
+        public void accept(CodeBuilder code, CodeElement element) {
+            switch (element) {
+                case LineNumber number -> line = number.line();
+                case MonitorInstruction lock when lock.opcode() == Opcode.MONITORENTER -> probe(code, "a lock");
+                case InvokeInstruction call
+                when isStep(call) -> probe(code, call.name().stringValue());
+                default -> {}
+            }
+            code.with(element);
+        }
+
+        private void probe(CodeBuilder code, String step) {
+            code.loadConstant(simpleName + ":" + line + " before " + step)
+                    .invokestatic(PROBES, "beforeStep", MethodTypeDesc.of(CD_void, CD_String));
+        }
+
+        private static boolean isStep(InvokeInstruction call) {
+            String owner = call.owner().asInternalName();
+            return owner.startsWith("org/apache/ratis/server/")
+                    && !owner.contains("Metrics")
+                    && STEPS.matcher(call.name().stringValue()).matches();
+        }
+    }
+}

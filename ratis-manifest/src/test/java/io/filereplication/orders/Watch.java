@@ -1,0 +1,139 @@
+package io.filereplication.orders;
+
+import io.filereplication.orders.MemberPlan.Members;
+import java.time.Duration;
+import java.util.Set;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.server.RaftServer;
+
+/**
+ * Lets time pass in one group, while its clients send requests and its checker inspects the members. Only the thread of
+ * the group's nemesis uses it.
+ */
+final class Watch {
+    private static final Duration POLL_INTERVAL = Options.timeouts(0.1);
+    private static final Duration INSPECTION_INTERVAL = Options.timeouts(0.2);
+    /** After this time without progress, no server restarts, because that could hide the cause. */
+    private static final Duration OVERDUE_AFTER = Duration.ofSeconds(6);
+    /** More overdue groups mean that the machine is overloaded, and further episodes would keep it so. */
+    private static final int MAX_OVERDUE = 2;
+    /** Longer than the timeouts and pauses of the library. */
+    private static final Duration STUCK_AFTER = Duration.ofSeconds(75);
+
+    private final SearchedGroup group;
+    private final Clients clients;
+    private final Set<SearchedGroup> overdue;
+
+    private Duration requestGap = Options.TIMEOUT;
+    private long nextRequestNanos = System.nanoTime();
+    private long nextInspectionNanos = System.nanoTime();
+
+    /** @param overdue the groups of the cluster that have been waiting for progress for a long time */
+    Watch(SearchedGroup group, Clients clients, Set<SearchedGroup> overdue) {
+        this.group = group;
+        this.clients = clients;
+        this.overdue = overdue;
+    }
+
+    /** Sets the mean time between two requests of the clients. */
+    void setRequestGap(Duration gap) {
+        requestGap = gap;
+    }
+
+    void pass(Duration time) {
+        passUntil(time, () -> false);
+    }
+
+    void passUntil(Duration limit, BooleanSupplier condition) {
+        long end = System.nanoTime() + limit.toNanos();
+        for (long now = System.nanoTime(); now - end < 0; now = System.nanoTime()) {
+            if (group.isOver() || condition.getAsBoolean()) {
+                return;
+            }
+            if (now - nextRequestNanos >= 0) {
+                nextRequestNanos = now
+                        + (long) (requestGap.toNanos()
+                                * ThreadLocalRandom.current().nextExponential());
+                clients.send();
+            }
+            if (now - nextInspectionNanos >= 0) {
+                nextInspectionNanos = now + INSPECTION_INTERVAL.toNanos();
+                inspect();
+            }
+            LockSupport.parkNanos(Math.min(end - now, POLL_INTERVAL.toNanos()));
+        }
+    }
+
+    private void inspect() {
+        group.members().forEach(group.checker::inspect);
+        group.completeAdditionOfListeners();
+        for (Node node : stayingMembers()) {
+            if (group.hasClosed(node)) {
+                group.fail(Rule.MEMBER_STAYS_OPEN, node + " has closed the group");
+            }
+        }
+    }
+
+    /** The members of the newest committed configuration, without those that the operator is removing. */
+    Set<Node> stayingMembers() {
+        LogEntryProto configuration = group.checker.configuration();
+        Members members = configuration == null
+                ? new Members(group.plan.founders(), Set.of())
+                : Members.of(configuration.getConfigurationEntry());
+        Set<Node> staying = members.all();
+        staying.removeIf(group.plan::isRemoved);
+        return staying;
+    }
+
+    /** Waits a short time for a new committed entry. Some members may still be behind afterwards. */
+    void awaitCommit() {
+        long known = group.checker.lastCommitted();
+        passUntil(Options.timeouts(10), () -> group.checker.lastCommitted() > known);
+    }
+
+    /** Waits until all members have applied a new entry, and until the machine can bear another episode. */
+    void awaitProgress() {
+        long goal = group.checker.lastCommitted() + 1;
+        await("apply entry " + goal, node -> {
+            RaftServer.Division member = group.member(node);
+            return member != null && member.getInfo().getLastAppliedIndex() >= goal;
+        });
+        while (overdue.size() > MAX_OVERDUE) {
+            LockSupport.parkNanos(Options.TIMEOUT.toNanos());
+        }
+    }
+
+    /** Stops the clients, and waits until all members have everything that was acknowledged. */
+    void awaitCompletion() {
+        nextRequestNanos = System.nanoTime() + Duration.ofDays(1).toNanos();
+        await("get everything that was acknowledged", clients::isComplete);
+    }
+
+    /** An overloaded machine elects nobody, so each late step of this thread takes back some of the time waited. */
+    private void await(String goal, Predicate<Node> hasReached) {
+        BooleanSupplier isReached = () -> stayingMembers().stream().allMatch(hasReached);
+        long begin = System.nanoTime();
+        Duration waited = Duration.ZERO;
+        while (!group.isOver() && !isReached.getAsBoolean()) {
+            long start = System.nanoTime();
+            pass(INSPECTION_INTERVAL);
+            boolean isPunctual = System.nanoTime() - start < 2 * INSPECTION_INTERVAL.toNanos();
+            waited = isPunctual
+                    ? waited.plus(INSPECTION_INTERVAL)
+                    : waited.multipliedBy(99).dividedBy(100);
+            if (System.nanoTime() - begin > OVERDUE_AFTER.toNanos()) {
+                overdue.add(group);
+            }
+            if (waited.compareTo(STUCK_AFTER) > 0) {
+                var late = stayingMembers().stream().filter(hasReached.negate()).toList();
+                Search.logThreads();
+                group.fail(Rule.PROGRESS, late + " do not " + goal);
+            }
+        }
+        overdue.remove(group);
+    }
+}
