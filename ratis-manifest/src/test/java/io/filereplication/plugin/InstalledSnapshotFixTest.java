@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.shipping.SnapshotGate;
 import io.filereplication.workaround.InstalledSnapshotFix;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -127,16 +128,29 @@ class InstalledSnapshotFixTest {
         LogEntryProto first = configuration(FIRST_TERM, 0, peers);
         assertThat(append(server, FIRST_TERM, null, first, word(FIRST_TERM, 1, "lost 1"), last))
                 .isEqualTo(AppendResult.SUCCESS);
-        // A new term begins a new segment.
-        Path segment = n1.raft().resolve(group.getUuid() + "/current/log_inprogress_3");
-        Files.createSymbolicLink(segment, cluster.directory().resolve("missing/segment"));
-        assertThatThrownBy(() -> append(server, FIRST_TERM + 1, last, word(FIRST_TERM + 1, 3, "lost 3")))
-                .isInstanceOf(ExecutionException.class);
+        failLogAfter(last, server);
 
         assertThat(install(server, word(SECOND_TERM, 1, "kept 1"), "kept 1")).isNull();
 
         assertThat(server.getDivision(group).getRaftLog().contains(TermIndex.valueOf(last)))
                 .isTrue();
+    }
+
+    /** A leader repeats a rejected transfer at once and logs each one, and a failed log rejects all of them. */
+    @Test
+    void aFailedLogRejectsEachSnapshotAfterAPause() throws Exception {
+        RaftServer server = start(n1, true);
+        LogEntryProto first = configuration(FIRST_TERM, 0, peers);
+        assertThat(append(server, FIRST_TERM, null, first)).isEqualTo(AppendResult.SUCCESS);
+        failLogAfter(first, server);
+
+        for (int attempt = 0; attempt < 10; attempt++) {
+            long startNanos = System.nanoTime();
+            assertThat(install(server, word(SECOND_TERM, 5, "kept 5"), "kept 5"))
+                    .isNull();
+            assertThat(Duration.ofNanos(System.nanoTime() - startNanos))
+                    .isGreaterThanOrEqualTo(SnapshotGate.replyPause(server.getProperties()));
+        }
     }
 
     /** Ratis would drop the queued creation of the segment, and then close the group because that file is missing. */
@@ -228,6 +242,15 @@ class InstalledSnapshotFixTest {
         await().atMost(Duration.ofSeconds(60)).until(() -> words(second).contains("kept 4"));
         assertThat(words(first)).containsExactly("kept 1", "kept 2", "kept 4");
         return words(second);
+    }
+
+    /** A new term begins a new segment, which the server of {@link #n1} cannot create. */
+    private void failLogAfter(LogEntryProto last, RaftServer server) throws IOException {
+        long next = last.getIndex() + 1;
+        Path segment = n1.raft().resolve(group.getUuid() + "/current/log_inprogress_" + next);
+        Files.createSymbolicLink(segment, cluster.directory().resolve("missing/segment"));
+        assertThatThrownBy(() -> append(server, FIRST_TERM + 1, last, word(FIRST_TERM + 1, next, "lost " + next)))
+                .isInstanceOf(ExecutionException.class);
     }
 
     private RaftServer start(EmbeddedMember member, boolean isFixed) throws Exception {
