@@ -43,6 +43,21 @@ public final class DurableVoteFix {
      * group has started already. Idempotent.
      */
     public static void apply(RaftServer server) {
+        if (PrivateAccess.DURABLE_VOTE.isOwner(server, "impls")) {
+            coverAll(server);
+            return;
+        }
+        // The application has wrapped its server, and each group knows the real one.
+        for (RaftGroupId group : server.getGroupIds()) {
+            try {
+                coverAll(server.getDivision(group).getRaftServer());
+            } catch (IOException e) {
+                LOG.debug("Group {} was just removed", group, e);
+            }
+        }
+    }
+
+    private static void coverAll(RaftServer server) {
         PrivateAccess.DURABLE_VOTE.use(server.getId(), ratis -> {
             Object groups = ratis.call(server, "impls");
             synchronized (groups) { // Ratis adds a group under this lock.

@@ -462,6 +462,12 @@ public final class PrivateAccess {
         return all.map(LogAppender.class::cast).toList();
     }
 
+    /** Returns true if this object has the field that was declared with this name. */
+    boolean isOwner(Object candidate, String name) {
+        return members.get(name) instanceof Field field
+                && field.getDeclaringClass().isInstance(candidate);
+    }
+
     /** Writes the field that was declared with this name. */
     void set(Object owner, String name, @Nullable Object value) throws ReflectiveOperationException {
         ((Field) Objects.requireNonNull(members.get(name), name)).set(owner, value);
