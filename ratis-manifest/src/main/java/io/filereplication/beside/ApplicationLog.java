@@ -184,7 +184,7 @@ public record ApplicationLog(
             }
             before = each;
         }
-        return sets;
+        return Set.copyOf(sets);
     }
 
     /** The removals of voters after the configuration at {@code index}. */

@@ -372,8 +372,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
                 applied(entry.getTerm(), entry.getIndex(), bytes.size());
                 yield CompletableFuture.completedFuture(Message.valueOf(applied.reply()));
             }
-            case ApplyOutcome.Stopped(StoppedBefore reason) ->
-                CompletableFuture.failedFuture(stoppedException(reason));
+            case ApplyOutcome.Stopped(StoppedBefore reason) -> CompletableFuture.failedFuture(stoppedException(reason));
         };
     }
 
