@@ -119,6 +119,8 @@ public class InMemoryFileReplication implements FileReplication {
     private final Map<FilePath, CompletableFuture<FileEntry>> awaited = new HashMap<>();
     private final NodeLog log = NodeLog.of(SELF, null, System::nanoTime);
     private final PrefixWarnings prefixes = new PrefixWarnings(log);
+
+    @SuppressWarnings("this-escape") // Only a followed view calls awaitCurrent, and none exists yet.
     private final ViewFollowers followers = new ViewFollowers(
             new Callbacks(Runnable::run),
             null,
