@@ -234,8 +234,7 @@ final class FetchRun {
                     requestAheadIfDue(head);
                 } else if (!file.continues(acknowledged.prefix())) {
                     // Either this peer or an earlier one has wrong bytes. The file's digest in the manifest decides at
-                    // the
-                    // end.
+                    // the end.
                     leaveOut(stripes, head.peer);
                 }
             }

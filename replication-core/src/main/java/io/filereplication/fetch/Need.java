@@ -6,6 +6,7 @@ import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
 import io.filereplication.TooFewCopiesException;
 import io.filereplication.log.MemoryShortages;
+import io.filereplication.wire.Protocol;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -64,10 +65,15 @@ public final class Need {
         this(copies, isBulk, true);
     }
 
-    Need(int copies, boolean isBulk, boolean isPut) {
+    private Need(int copies, boolean isBulk, boolean isPut) {
         this.copies = copies;
         this.isBulk = isBulk;
         this.isPut = isPut;
+    }
+
+    /** Creates a need that no write waits for. The caller adds {@code files} files to it. */
+    static Need withoutPut(int copies, int files) {
+        return new Need(copies, files > Protocol.MAX_HELD_FILES, false);
     }
 
     /** Adds a file. {@code isHere} is true if this node holds the file, and will keep it. */
