@@ -599,11 +599,19 @@ final class ContentInspector {
         }
     }
 
-    /** Hashes an open file that is trusted, and stores its digests. Returns null if the file is damaged. */
+    /** Hashes an open file that is trusted, and stores its digests. Returns null if it is damaged or unreadable. */
     @Nullable
     PrefixDigests rebuildDigests(Disk.Reader in, FilePath path, Sha256 sha256, long bytesPerSecond)
             throws StorageException, InterruptedException {
-        PrefixDigests found = hasher.hash(path.value(), in, bytesPerSecond).digests();
+        PrefixDigests found;
+        try {
+            found = hasher.hash(path.value(), in, bytesPerSecond).digests();
+        } catch (StorageException e) {
+            // Without a repair, one bad sector would fail each open of this file.
+            doubt(sha256, in.stamp());
+            parts.log().failure(LOG, "cannot read {} for its checksums, so it counts as damaged", path, e);
+            return null;
+        }
         if (!found.whole().equals(sha256)) {
             parts.log().failure(LOG, "{} is damaged on this disk, as the hash for its checksums has shown", path);
             doubt(sha256, in.stamp());

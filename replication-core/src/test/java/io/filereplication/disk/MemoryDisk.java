@@ -213,6 +213,7 @@ public final class MemoryDisk implements Disk {
     private Predicate<String> blocked = name -> false;
     private @Nullable String unreachable;
     private @Nullable Runnable beforeRead;
+    private @Nullable Node withBadSector;
     private StorageException.Kind failure = StorageException.Kind.FAILED;
     private @Nullable Watcher watcher;
     private final List<String> uncached = new ArrayList<>();
@@ -510,6 +511,11 @@ public final class MemoryDisk implements Disk {
     /** Makes the files unreadable whose names {@code which} accepts. The name of a directory ends with a slash. */
     public synchronized void failReads(Predicate<String> which) {
         unreadable = which;
+    }
+
+    /** Fails the reads of this file, which can still be opened, as with a bad sector. */
+    public synchronized void breakSector(String name) {
+        withBadSector = Objects.requireNonNull(names.get(name), name);
     }
 
     /** Fails each call that looks into this directory, as after an I/O error. Null ends that. */
@@ -1146,6 +1152,9 @@ public final class MemoryDisk implements Disk {
                 alive();
                 if (!open.contains(this)) {
                     throw new IllegalStateException(name + " is closed");
+                }
+                if (file == withBadSector) {
+                    throw new StorageException("Injected: bad sector in " + name);
                 }
                 if (beforeRead != null) {
                     beforeRead.run();

@@ -228,6 +228,17 @@ final class VerifiedReadsTest {
         assertThat(store.isPublished(entry)).isFalse();
     }
 
+    @Test
+    void aBadSectorInAFileWithoutChecksumsStartsItsRepair() throws Exception {
+        FileEntry entry = pullWithoutChecksums();
+        disk.breakSector("a");
+
+        assertThat(store.openVerified(entry)).isInstanceOf(Opening.NotReady.class);
+
+        assertThat(fixture.toVerify).containsExactly(entry);
+        assertThat(store.isPublished(entry)).isFalse();
+    }
+
     @ParameterizedTest
     @ValueSource(strings = {Names.DIGESTS, Names.CHECKSUMS})
     void theFirstOpenRebuildsALostFileAsItWas(String directory) throws Exception {
