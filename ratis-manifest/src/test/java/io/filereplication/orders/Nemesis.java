@@ -1,6 +1,6 @@
 package io.filereplication.orders;
 
-import static io.filereplication.orders.Options.timeouts;
+import static io.filereplication.orders.Pace.timeouts;
 
 import io.filereplication.orders.Links.Lane;
 import io.filereplication.orders.Links.Route;

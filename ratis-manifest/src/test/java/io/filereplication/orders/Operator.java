@@ -53,7 +53,7 @@ final class Operator {
                 group.id,
                 1,
                 successor.getId(),
-                Options.timeouts(3).toMillis());
+                Pace.timeouts(3).toMillis());
         group.request(threads, () -> leader.getRaftServer().transferLeadershipAsync(request));
     }
 

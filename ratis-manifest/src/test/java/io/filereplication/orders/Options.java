@@ -18,7 +18,7 @@ import java.util.stream.Stream;
  * @param minutes the search ends after this time, even with too few elections
  */
 record Options(long seed, int elections, Set<Fault> faults, int groups, int files, int violations, int minutes) {
-    /** The shortest election timeout. The times of the nemesis are multiples of it. */
+    /** The shortest election timeout, unless {@link Pace} stretches it. */
     static final Duration TIMEOUT = Duration.ofMillis(Integer.getInteger("orders.timeout", 250));
 
     /** The faults in addition to stalled connections, which every search has. */
@@ -29,10 +29,6 @@ record Options(long seed, int elections, Set<Fault> faults, int groups, int file
         SNAPSHOTS,
         MEMBERS,
         RESTARTS
-    }
-
-    static Duration timeouts(double count) {
-        return Duration.ofNanos((long) (count * TIMEOUT.toNanos()));
     }
 
     /** Returns these options, except where a system property sets another value. */

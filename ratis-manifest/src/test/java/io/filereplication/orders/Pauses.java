@@ -49,7 +49,7 @@ final class Pauses {
             String thread = Thread.currentThread().getName();
             tally.count(Tally.Event.PAUSES);
             history.add("PAUSE of", thread, "at", place);
-            stopFor(Options.timeouts(random.nextDouble(MAX_TIMEOUTS)).toNanos());
+            stopFor(Pace.timeouts(random.nextDouble(MAX_TIMEOUTS)).toNanos());
             history.add("END OF PAUSE of", thread, "at", place);
         }
     }

@@ -2,9 +2,11 @@ package io.filereplication.orders;
 
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 
 /** Gets the calls that the {@link Rewriter} inserts, and passes each one to the group for which its thread works. */
@@ -50,6 +52,11 @@ public final class Probes {
         if (group != null) {
             group.pauses.reach(place);
         }
+    }
+
+    public static TimeDuration stretch(TimeDuration timeout) {
+        return TimeDuration.valueOf(
+                (long) (timeout.toLong(TimeUnit.MILLISECONDS) * Pace.factor()), TimeUnit.MILLISECONDS);
     }
 
     public static void afterStart(RaftServer.Division member) {

@@ -30,6 +30,7 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.util.TimeDuration;
 
 /**
  * Writes changed copies of classes into a directory, which precedes the class path of the search. Ratis has no
@@ -75,22 +76,31 @@ final class Rewriter {
             String simpleName = name.substring(name.lastIndexOf('.') + 1);
             rewrite(name, ClassTransform.transformingMethodBodies(new StepProbes(simpleName)));
         }
-        changeServer("start", (code, element) -> {
+        change(SERVER, "start", (code, element) -> {
             if (element instanceof ReturnInstruction) {
                 code.aload(0).invokestatic(PROBES, "afterStart", MethodTypeDesc.of(CD_void, DIVISION));
             }
             code.with(element);
         });
-        changeServer("close", probeFirst("beforeClose", DIVISION));
-        changeServer("applyLogToStateMachine", probeFirst("beforeApply", DIVISION, describe(LogEntryProto.class)));
+        for (String getter : List.of("minRpcTimeout", "maxRpcTimeout")) {
+            change("org.apache.ratis.server.impl.DivisionPropertiesImpl", getter, (code, element) -> {
+                if (element instanceof ReturnInstruction) {
+                    ClassDesc time = describe(TimeDuration.class);
+                    code.invokestatic(PROBES, "stretch", MethodTypeDesc.of(time, time));
+                }
+                code.with(element);
+            });
+        }
+        change(SERVER, "close", probeFirst("beforeClose", DIVISION));
+        change(SERVER, "applyLogToStateMachine", probeFirst("beforeApply", DIVISION, describe(LogEntryProto.class)));
     }
 
-    private void changeServer(String method, CodeTransform change) throws IOException {
+    private void change(String type, String method, CodeTransform change) throws IOException {
         Predicate<MethodModel> isChanged = each -> each.methodName().equalsString(method);
-        if (read(SERVER).methods().stream().filter(isChanged).count() != 1) {
-            throw new IllegalStateException(SERVER + " must have exactly one method " + method);
+        if (read(type).methods().stream().filter(isChanged).count() != 1) {
+            throw new IllegalStateException(type + " must have exactly one method " + method);
         }
-        rewrite(SERVER, ClassTransform.transformingMethodBodies(isChanged, change));
+        rewrite(type, ClassTransform.transformingMethodBodies(isChanged, change));
     }
 
     /** The probe gets the server and the arguments of the method. */

@@ -111,6 +111,7 @@ final class Search {
 
     private String summary() {
         Duration processor = ProcessHandle.current().info().totalCpuDuration().orElse(Duration.ZERO);
-        return elapsed().toSeconds() + " s, " + processor.toSeconds() + " s of processor time, " + tally;
+        return elapsed().toSeconds() + " s, " + processor.toSeconds() + " s of processor time, " + tally + ", timeout "
+                + Pace.timeouts(1).toMillis() + " ms";
     }
 }

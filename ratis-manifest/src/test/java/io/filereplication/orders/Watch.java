@@ -15,14 +15,14 @@ import org.apache.ratis.server.RaftServer;
  * the group's nemesis uses it.
  */
 final class Watch {
-    private static final Duration POLL_INTERVAL = Options.timeouts(0.1);
-    private static final Duration INSPECTION_INTERVAL = Options.timeouts(0.2);
+    private static final Duration POLL_INTERVAL = Pace.timeouts(0.1);
+    private static final Duration INSPECTION_INTERVAL = Pace.timeouts(0.2);
     /** After this time without progress, no server restarts, because that could hide the cause. */
     private static final Duration OVERDUE_AFTER = Duration.ofSeconds(6);
-    /** More overdue groups mean that the machine is overloaded, and further episodes would keep it so. */
-    private static final int MAX_OVERDUE = 2;
+    /** A group that commits nothing for so many election timeouts suggests that the machine is overloaded. */
+    private static final int SLOW_AFTER_TIMEOUTS = 10;
     /** Longer than the timeouts and pauses of the library. */
-    private static final Duration STUCK_AFTER = Duration.ofSeconds(75);
+    private static final Duration STUCK_AFTER = Duration.ofSeconds(120);
 
     private final SearchedGroup group;
     private final Clients clients;
@@ -92,19 +92,17 @@ final class Watch {
     /** Waits a short time for a new committed entry. Some members may still be behind afterwards. */
     void awaitCommit() {
         long known = group.checker.lastCommitted();
-        passUntil(Options.timeouts(10), () -> group.checker.lastCommitted() > known);
+        passUntil(Pace.timeouts(10), () -> group.checker.lastCommitted() > known);
     }
 
-    /** Waits until all members have applied a new entry, and until the machine can bear another episode. */
+    /** Waits until all members have applied a new entry. */
     void awaitProgress() {
         long goal = group.checker.lastCommitted() + 1;
         await("apply entry " + goal, node -> {
             RaftServer.Division member = group.member(node);
             return member != null && member.getInfo().getLastAppliedIndex() >= goal;
         });
-        while (overdue.size() > MAX_OVERDUE) {
-            LockSupport.parkNanos(Options.TIMEOUT.toNanos());
-        }
+        Pace.speedUp();
     }
 
     /** Stops the clients, and waits until all members have everything that was acknowledged. */
@@ -113,10 +111,11 @@ final class Watch {
         await("get everything that was acknowledged", clients::isComplete);
     }
 
-    /** An overloaded machine elects nobody, so each late step of this thread takes back some of the time waited. */
+    /** Each late step of this thread takes back some of the time waited, because the servers were late too. */
     private void await(String goal, Predicate<Node> hasReached) {
         BooleanSupplier isReached = () -> stayingMembers().stream().allMatch(hasReached);
         long begin = System.nanoTime();
+        long committed = group.checker.lastCommitted();
         Duration waited = Duration.ZERO;
         while (!group.isOver() && !isReached.getAsBoolean()) {
             long start = System.nanoTime();
@@ -125,8 +124,15 @@ final class Watch {
             waited = isPunctual
                     ? waited.plus(INSPECTION_INTERVAL)
                     : waited.multipliedBy(99).dividedBy(100);
-            if (System.nanoTime() - begin > OVERDUE_AFTER.toNanos()) {
+            Duration elapsed = Duration.ofNanos(System.nanoTime() - begin);
+            if (elapsed.compareTo(OVERDUE_AFTER) > 0) {
                 overdue.add(group);
+            }
+            // The clients of a file group pause for seconds after a failure, whatever the load.
+            boolean isSilent =
+                    group.kind == SearchedGroup.Kind.APPLICATION && group.checker.lastCommitted() == committed;
+            if (isSilent && elapsed.compareTo(Pace.timeouts(SLOW_AFTER_TIMEOUTS)) > 0) {
+                Pace.slowDown();
             }
             if (waited.compareTo(STUCK_AFTER) > 0) {
                 var late = stayingMembers().stream().filter(hasReached.negate()).toList();

@@ -7,6 +7,7 @@
  *  RaftOrdersTest
  *    ForkedSearch         starts a JVM with the classes of Rewriter, which call Probes
  *      Search             runs rounds until it has seen enough elections
+ *        Pace             stretches all timeouts on a busy machine
  *        Cluster          the five servers of a round, each behind a Network
  *        SearchedGroup    one Raft group, with its Links, Pauses, Checker and History
  *        Nemesis          disturbs one group, and follows its MemberPlan
