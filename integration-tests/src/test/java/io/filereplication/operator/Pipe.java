@@ -54,18 +54,19 @@ final class Pipe {
     }
 
     private static Optional<Recipe> recipe(Object value) {
-        if (value instanceof Optional<?> optional) {
-            Object content = optional.orElse(null);
-            return Optional.of(() -> Optional.ofNullable(content));
-        } else if (value instanceof FilePath path) {
-            String text = path.value();
-            return Optional.of(() -> FilePath.of(text));
-        } else if (value instanceof Lsn lsn) {
-            long index = lsn.index();
-            int ordinal = lsn.ordinal();
-            return Optional.of(() -> new Lsn(index, ordinal));
-        }
-        return value instanceof FileEntry entry ? Optional.of(recipe(entry)) : Optional.empty();
+        return switch (value) {
+            case Optional<?> optional -> {
+                Object content = optional.orElse(null);
+                yield Optional.of(() -> Optional.ofNullable(content));
+            }
+            case FilePath path -> {
+                String text = path.value();
+                yield Optional.of(() -> FilePath.of(text));
+            }
+            case Lsn(long index, int ordinal) -> Optional.of(() -> new Lsn(index, ordinal));
+            case FileEntry entry -> Optional.of(recipe(entry));
+            case null, default -> Optional.empty();
+        };
     }
 
     private static Recipe recipe(FileEntry entry) {

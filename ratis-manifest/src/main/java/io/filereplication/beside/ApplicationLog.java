@@ -6,6 +6,7 @@ import io.filereplication.workaround.ConfigurationHistory;
 import io.filereplication.workaround.InitialPeers;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -184,7 +185,7 @@ public record ApplicationLog(
             }
             before = each;
         }
-        return Set.copyOf(sets);
+        return Collections.unmodifiableSet(sets);
     }
 
     /** The removals of voters after the configuration at {@code index}. */

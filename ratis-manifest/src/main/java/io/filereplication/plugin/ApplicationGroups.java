@@ -172,7 +172,7 @@ final class ApplicationGroups implements StateMachine.Registry {
         }
         Set<RaftGroupId> removed = new HashSet<>(ids);
         server.getGroupIds().forEach(removed::remove);
-        return removed;
+        return Collections.unmodifiableSet(removed);
     }
 
     /** Returns true if the group has a storage root, a log or a record on this server. */

@@ -136,7 +136,7 @@ public final class PendingView implements AutoCloseable {
             for (FilePath path = FilePath.of(Names.directoryOf(prefix)); path != null; path = path.parent()) {
                 directories.add(0, path.value());
             }
-            return directories;
+            return List.copyOf(directories);
         } catch (InvalidFilePathException e) {
             return List.of();
         }

@@ -277,7 +277,10 @@ final class Concatenations {
             waiting.add(early);
             scheduleCheck();
         }
-        while (early != null) {
+        if (early == null) {
+            return;
+        }
+        while (true) {
             FileEntry next = registered(early.directory, early.parts.size() + 1);
             early.activeNanos = scheduler.nanoTime();
             if (next == null) {

@@ -70,7 +70,7 @@ final class Holder {
                 results.add(result);
             }
             kept.sync();
-            return results;
+            return List.copyOf(results);
         } catch (StorageException e) {
             parts.log().failure(LOG, "cannot make files durable for another member; that member will ask again", e);
             return Collections.nCopies(puts.size(), Declined.DISK_FAILED);
