@@ -14,7 +14,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import org.apache.ratis.grpc.server.GrpcServicesImpl;
-import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcReplyProto;
 import org.apache.ratis.proto.RaftProtos.RequestVoteReplyProto;
 import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
@@ -26,21 +25,21 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/** The server has won term 1, and the thread of that campaign pauses before it makes the server the leader. */
+/** The server has won a term, and the thread of that campaign pauses before it makes the server the leader. */
 @Tag("slow")
 class LateCampaignFixTest {
     /** Without the fix, the server is a candidate again after 200 ms. */
     private static final Duration SEVERAL_TIMEOUTS = Duration.ofSeconds(2);
 
     private final PlayedPeers played = new PlayedPeers();
-    private final LogEntryProto rivalsEntry = played.entry(2, 0);
     private final CompletableFuture<Thread> winner = new CompletableFuture<>();
     private final CompletableFuture<Boolean> resumed = new CompletableFuture<>();
     private final CompletableFuture<Boolean> over = new CompletableFuture<>();
     private DivisionInfo info;
+    private long rivalsTerm;
 
     @BeforeEach
-    void winTheFirstTerm() throws Exception {
+    void winATerm() throws Exception {
         // Without any reply, a campaign repeats its requests for ever.
         CodeInjectionForTesting.put(GrpcServicesImpl.GRPC_SEND_SERVER_REQUEST, (_, _, _) -> waitFor(over));
         played.setElectionTimeout("200ms");
@@ -50,7 +49,8 @@ class LateCampaignFixTest {
         await().atMost(TIMEOUT).until(() -> campaign.get() != null);
         grantAllVotesAndPause(campaign.get());
         assertThat(winner).succeedsWithin(TIMEOUT);
-        assertThat(info.getCurrentTerm()).isEqualTo(1);
+        // On a busy machine, the first rounds of the campaign can time out.
+        rivalsTerm = info.getCurrentTerm() + 1;
     }
 
     @AfterEach
@@ -63,7 +63,7 @@ class LateCampaignFixTest {
 
     @Test
     void theServerDoesNotLeadTheTermInWhichItVotesForARival() throws Exception {
-        CompletableFuture<RequestVoteReplyProto> vote = played.requestVote(2, rivalsEntry);
+        CompletableFuture<RequestVoteReplyProto> vote = played.requestVote(rivalsTerm, played.entry(rivalsTerm, 0));
 
         resumeAfterSeveralTimeouts();
 
@@ -74,7 +74,7 @@ class LateCampaignFixTest {
     /** Ratis stops the timer for a heartbeat itself, unless that heartbeat names an entry that the log lacks. */
     @Test
     void theServerDoesNotLeadTheTermOfALeaderThatItHasHeardOf() throws Exception {
-        var heartbeat = played.send(2, -1, rivalsEntry);
+        var heartbeat = played.send(rivalsTerm, -1, played.entry(rivalsTerm, 0));
 
         resumeAfterSeveralTimeouts();
 
@@ -83,7 +83,7 @@ class LateCampaignFixTest {
     }
 
     private void resumeAfterSeveralTimeouts() throws InterruptedException {
-        await().atMost(TIMEOUT).until(() -> info.isFollower() || info.getCurrentTerm() == 2);
+        await().atMost(TIMEOUT).until(() -> info.isFollower() || info.getCurrentTerm() == rivalsTerm);
         resumed.completeOnTimeout(true, SEVERAL_TIMEOUTS.toMillis(), TimeUnit.MILLISECONDS);
         assertThat(winner.join().join(TIMEOUT)).isTrue();
         assertThat(info.isLeader()).as("leads term %d", info.getCurrentTerm()).isFalse();
