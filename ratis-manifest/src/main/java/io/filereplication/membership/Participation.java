@@ -527,6 +527,11 @@ public final class Participation implements ManifestListener, AutoCloseable {
         }
     }
 
+    /** The only owner of the flag that pauses this node's elections in the group. */
+    public ElectionPause electionPause() {
+        return pause;
+    }
+
     // Periodic polling of the members.
 
     /** Starts the periodic checks. Call this once. */

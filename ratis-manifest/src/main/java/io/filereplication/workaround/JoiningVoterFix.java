@@ -28,11 +28,18 @@ import org.jspecify.annotations.Nullable;
  */
 public final class JoiningVoterFix implements ServerInterceptor {
     private final Function<RaftGroupId, RaftServer.@Nullable Division> divisions;
+    private final Function<RaftGroupId, ElectionPause> pauses;
     private final Map<RaftServer.Division, ElectionPause> joining = Collections.synchronizedMap(new WeakHashMap<>());
 
-    /** {@code divisions} returns null for a group that is missing, or that has an {@link ElectionPause} already. */
-    public JoiningVoterFix(Function<RaftGroupId, RaftServer.@Nullable Division> divisions) {
+    /**
+     * @param divisions returns null for a group whose requests pass unchanged
+     * @param pauses returns the pause that a file group has, and a new one for any other group
+     */
+    public JoiningVoterFix(
+            Function<RaftGroupId, RaftServer.@Nullable Division> divisions,
+            Function<RaftGroupId, ElectionPause> pauses) {
         this.divisions = divisions;
+        this.pauses = pauses;
     }
 
     @Override
@@ -61,7 +68,8 @@ public final class JoiningVoterFix implements ServerInterceptor {
     /** A server that is not a member stays in the state {@code STARTING} until a leader starts its timer. */
     private @Nullable ElectionPause pauseIfJoining(RaftServer.Division division) {
         return division.getInfo().getLifeCycleState() == LifeCycle.State.STARTING
-                ? joining.computeIfAbsent(division, _ -> new ElectionPause())
+                ? joining.computeIfAbsent(
+                        division, _ -> pauses.apply(division.getMemberId().getGroupId()))
                 : joining.get(division);
     }
 
@@ -76,7 +84,9 @@ public final class JoiningVoterFix implements ServerInterceptor {
             }
             StartingVoterFix.pauseUnlessVoter(division, pause);
             StartingVoterFix.resumeIfVoter(division, pause);
-            if (isRunning(division) && !pause.has(ElectionPause.Reason.NOT_A_VOTER) && isCommitted(division)) {
+            boolean isMember = division.getInfo().isListener() || !pause.has(ElectionPause.Reason.NOT_A_VOTER);
+            if (isRunning(division) && isMember && isCommitted(division)) {
+                pause.remove(ElectionPause.Reason.NOT_A_VOTER, division); // A listener has no elections.
                 joining.remove(division);
             }
         }

@@ -20,10 +20,23 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.Parameter;
+import org.junit.jupiter.params.ParameterizedClass;
+import org.junit.jupiter.params.provider.EnumSource;
 
-/** A server joins an application's group, and has received the log up to the entry that makes it a voter. */
+/** A server joins a group, and has received the log up to the entry that makes it a voter. */
 @Tag("slow")
+@ParameterizedClass
+@EnumSource(JoiningVoterFixTest.Group.class)
 class JoiningVoterFixTest {
+    enum Group {
+        OF_FILES,
+        OF_APPLICATION
+    }
+
+    @Parameter
+    Group group;
+
     private final PlayedPeers played = new PlayedPeers();
     private final List<RaftPeer> others = played.peers.subList(1, 3);
     private final LogEntryProto first = entry(1, 0, others);
@@ -33,7 +46,10 @@ class JoiningVoterFixTest {
     @BeforeEach
     void startWithoutMembers() throws Exception {
         played.setElectionTimeout("300ms");
-        played.startApplicationGroup(new BaseStateMachine(), List.of());
+        switch (group) {
+            case OF_FILES -> played.startJoiningFileGroup();
+            case OF_APPLICATION -> played.startApplicationGroup(new BaseStateMachine(), List.of());
+        }
         division = played.division();
         append(null, first);
     }

@@ -93,6 +93,13 @@ final class PlayedPeers implements AutoCloseable {
         }
     }
 
+    /** The server knows no members, and waits to be added. */
+    void startJoiningFileGroup() throws Exception {
+        FileReplicationPlugin.Builder builder =
+                pluginBuilder().addGroup(GroupSettings.of(cluster.id(), member.files()));
+        start(builder, new BaseStateMachine(), RaftGroup.valueOf(cluster.id()));
+    }
+
     void startApplicationGroup(StateMachine machine, List<RaftPeer> members) throws Exception {
         start(pluginBuilder(), machine, RaftGroup.valueOf(cluster.id(), members));
     }
