@@ -22,7 +22,7 @@ final class Watch {
     /** A group that commits nothing for so many election timeouts suggests that the machine is overloaded. */
     private static final int SLOW_AFTER_TIMEOUTS = 10;
     /** Longer than the timeouts and pauses of the library. */
-    private static final Duration STUCK_AFTER = Duration.ofSeconds(120);
+    private static final Duration STUCK_AFTER = Duration.ofMinutes(2);
 
     private final SearchedGroup group;
     private final Clients clients;
