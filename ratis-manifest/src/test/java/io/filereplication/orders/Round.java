@@ -129,7 +129,6 @@ final class Round {
         await("the groups of " + node + " close")
                 .atMost(CLOSE_TIMEOUT)
                 .pollDelay(Duration.ZERO)
-                .dontCatchUncaughtExceptions()
                 .until(() -> closing.stream()
                         .allMatch(member -> member.getInfo().getLifeCycleState() == LifeCycle.State.CLOSED));
         cluster.start(node);

@@ -29,12 +29,18 @@ import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.NetUtils;
+import org.awaitility.Awaitility;
 
 /**
  * The addresses and directories of one member of a {@link LocalCluster}, and a builder for each way to run it. Its
  * properties and builders have no TLS unless the test adds it.
  */
 public record EmbeddedMember(RaftPeer peer, Path data, Path raft) {
+    static {
+        // A thread of Ratis can die of the closed log while its group closes, which would fail any wait at that moment.
+        Awaitility.doNotCatchUncaughtExceptionsByDefault();
+    }
+
     /** Chooses free ports, and writes the secret. */
     public static EmbeddedMember of(String id, Path parent) throws IOException {
         Path data = Files.createDirectories(parent.resolve(id).resolve("data"));
