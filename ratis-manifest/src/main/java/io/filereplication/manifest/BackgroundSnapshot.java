@@ -47,6 +47,9 @@ final class BackgroundSnapshot implements AutoCloseable {
     /** A smaller log is replayed within seconds, so it is not worth a snapshot. */
     static final long MIN_LOG_BYTES = 64 << 20;
 
+    /** A log with this many entries is also worth a snapshot, because each entry needs heap until it is purged. */
+    static final int MIN_LOG_ENTRIES = 32_768;
+
     private final SnapshotFiles files;
     private final Supplier<NodeLog> log;
     private final LongConsumer written;
@@ -55,7 +58,7 @@ final class BackgroundSnapshot implements AutoCloseable {
     private final AtomicLong failures = new AtomicLong();
     private volatile long newest = -1;
     private volatile long older = -1;
-    /** The size of all entries that this process has applied. */
+    /** The size of all entries that this process has applied; see {@link #isOutgrownWith}. */
     private long loggedBytes;
     /** The next snapshot is due when {@link #loggedBytes} exceeds this value. */
     private volatile long dueBytes = MIN_LOG_BYTES;
@@ -109,10 +112,10 @@ final class BackgroundSnapshot implements AutoCloseable {
 
     /**
      * Counts an applied entry. Returns true if the log since the newest snapshot is larger than both that snapshot and
-     * {@link #MIN_LOG_BYTES}.
+     * {@link #MIN_LOG_BYTES}. A small entry counts as so large that {@link #MIN_LOG_ENTRIES} of them reach that size.
      */
     boolean isOutgrownWith(int entryBytes) {
-        loggedBytes += entryBytes;
+        loggedBytes += Math.max(entryBytes, MIN_LOG_BYTES / MIN_LOG_ENTRIES);
         return loggedBytes > dueBytes;
     }
 

@@ -113,7 +113,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
     /** See {@link #relyOnShippingIf}. */
     private volatile BooleanSupplier isShipped = () -> false;
     /** False if the user has switched automatic snapshots off, or a member behind a purged log could not get one. */
-    private volatile boolean limitsLogBytes;
+    private volatile boolean limitsLog;
     /** False if the user has set the number of entries that a purge preserves. */
     private volatile boolean keepsLogOfOlder;
     /**
@@ -233,7 +233,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         boolean isTransferred = Log.Appender.installSnapshotEnabled(properties)
                 ? SnapshotChunkFix.fits(properties)
                 : isShipped.getAsBoolean();
-        limitsLogBytes = properties.getBoolean(Snapshot.AUTO_TRIGGER_ENABLED_KEY, isTransferred);
+        limitsLog = properties.getBoolean(Snapshot.AUTO_TRIGGER_ENABLED_KEY, isTransferred);
         keepsLogOfOlder = properties.get(Log.PURGE_PRESERVATION_LOG_NUM_KEY) == null;
         if (properties.get(Snapshot.RETENTION_FILE_NUM_KEY) == null) {
             files.retainTwo();
@@ -395,7 +395,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
      */
     private void applied(long term, long index, int bytes) {
         updateLastAppliedTermIndex(term, index);
-        boolean isOutgrown = snapshots.isOutgrownWith(bytes) && limitsLogBytes;
+        boolean isOutgrown = snapshots.isOutgrownWith(bytes) && limitsLog;
         if (getLifeCycleState() != LifeCycle.State.RUNNING || !isOwnGroup() || !manifest.isSettled()) {
             return;
         }
@@ -411,11 +411,13 @@ public final class ManifestStateMachine extends BaseStateMachine {
         snapshots.beginIfDue(manifest, term, isOutgrown ? 1 : Math.max(1, autoTriggerThreshold / 2));
     }
 
-    /** Runs on the writer's thread. The purge gap counts entries of any size, so it does not apply to a large log. */
+    /** Runs on the writer's thread. The purge gap is meant for the application's log, so a large log ignores it. */
     private void onSnapshotWritten(long index) {
         try {
-            if (LogSegments.bytes(Objects.requireNonNull(raftStorage)) > BackgroundSnapshot.MIN_LOG_BYTES) {
-                PurgeGapFix.allowNextPurge(getServer().join().getDivision(getGroupId()));
+            RaftServer.Division division = getServer().join().getDivision(getGroupId());
+            if (index - division.getRaftLog().getStartIndex() > BackgroundSnapshot.MIN_LOG_ENTRIES
+                    || LogSegments.bytes(Objects.requireNonNull(raftStorage)) > BackgroundSnapshot.MIN_LOG_BYTES) {
+                PurgeGapFix.allowNextPurge(division);
             }
         } catch (IOException e) {
             LOG.debug("Group {} was just removed", getGroupId(), e);

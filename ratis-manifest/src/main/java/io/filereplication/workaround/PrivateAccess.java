@@ -163,6 +163,13 @@ public final class PrivateAccess {
             "lower that setting",
             field("server.raftlog.RaftLogBase", "purgeIndex", RaftLogIndex.class));
 
+    static final PrivateAccess SEGMENT_SIZE = new PrivateAccess(
+            "the log of a file group may need 200 MB more heap, because Ratis purges only closed segments",
+            "set raft.server.log.segment.size.max to 2MB",
+            field("server.raftlog.segmented.SegmentedRaftLog", "segmentMaxSize", long.class),
+            field("server.raftlog.segmented.SegmentedRaftLog", "fileLogWorker", Object.class),
+            field("server.raftlog.segmented.SegmentedRaftLogWorker", "preallocatedSize", long.class));
+
     static final PrivateAccess NETTY_SNAPSHOT = new PrivateAccess(
             "with Netty RPC and install.snapshot.enabled=false, a member behind a purged log cannot catch up",
             "use gRPC",
@@ -282,6 +289,7 @@ public final class PrivateAccess {
             PENDING_TRANSFER,
             SNAPSHOT_REPLY,
             PURGE_GAP,
+            SEGMENT_SIZE,
             NETTY_SNAPSHOT,
             GROUP_START,
             VOTER_START,

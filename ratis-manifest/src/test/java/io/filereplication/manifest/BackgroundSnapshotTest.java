@@ -113,6 +113,15 @@ class BackgroundSnapshotTest {
         assertThat(snapshots.isOutgrownWith(1)).isTrue();
     }
 
+    @Test
+    void manySmallEntriesAlsoOutgrowTheSnapshot() {
+        for (int entry = 0; entry < 32_768; entry++) {
+            assertThat(snapshots.isOutgrownWith(entry % 100)).isFalse();
+        }
+
+        assertThat(snapshots.isOutgrownWith(0)).isTrue();
+    }
+
     /** Otherwise a large manifest would cost more writes than its changes. */
     @Test
     void theLogMayGrowAsLargeAsTheSnapshot() throws Exception {

@@ -33,7 +33,7 @@ final class FakeServer {
 
     private static RaftLog emptyLog() {
         return fake(RaftLog.class, method -> switch (method) {
-            case "getLastCommittedIndex" -> RaftLog.INVALID_LOG_INDEX;
+            case "getStartIndex", "getLastCommittedIndex" -> RaftLog.INVALID_LOG_INDEX;
             default -> throw new UnsupportedOperationException(method);
         });
     }

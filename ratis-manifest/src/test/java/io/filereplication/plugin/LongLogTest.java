@@ -21,6 +21,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.SnapshotManagementRequest;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.AutoClose;
@@ -30,7 +31,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** The log is purged by its size, and always reaches back to the older snapshot. */
+/** The log is purged by its size and by the number of its entries, and always reaches back to the older snapshot. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
 @Tag("long")
 class LongLogTest {
@@ -124,6 +125,23 @@ class LongLogTest {
                 append(node, 1);
                 return division.getRaftLog().getStartIndex() > 0;
             });
+        }
+    }
+
+    /** The log has far less than 64 MiB, and would fit into one of the application's segments. */
+    @Test
+    void manySmallChangesArePurgedDespiteTheGap() throws Exception {
+        RaftProperties properties = member.properties();
+        RaftServerConfigKeys.Log.setPurgeGap(properties, 1_000_000);
+        try (FileReplicationServer server =
+                cluster.start(member.builder(cluster.group(member)).setProperties(properties))) {
+            server.files(id).awaitCurrent().get();
+            RaftLog log = server.server().getDivision(GroupBeside.idOf(id)).getRaftLog();
+
+            while (log.getStartIndex() <= 0) {
+                assertThat(log.getNextIndex()).as("entries without a purge").isLessThan(110_000);
+                delete(server.files(id), List.of(FilePath.of("x".repeat(100))));
+            }
         }
     }
 
@@ -240,7 +258,7 @@ class LongLogTest {
             List<Long> snapshots = snapshots(division);
             assertThat(snapshots).hasSize(2);
             long older = snapshots.get(0);
-            // A segment of Ratis's default size has ten large changes, and a metadata entry for each.
+            // A segment from before SegmentSizeFix has up to ten large changes, and a metadata entry for each.
             assertThat(division.getRaftLog().getStartIndex())
                     .isBetween(older - 25, older + 1)
                     .isPositive();

@@ -65,13 +65,13 @@ class RatisSettingsTest {
             adapted  raft.server.log.purge.gap: PurgeGapFix ignores it for a large log
             harmless raft.server.log.purge.upto.snapshot.index: a member catches up from the log or from a snapshot
             adapted  raft.server.log.purge.preservation.log.num: if it is absent, the log reaches back to the older snapshot
-            harmless raft.server.log.segment.size.max: a larger entry still fits; only whole segments are purged
+            adapted  raft.server.log.segment.size.max: SegmentSizeFix limits it to 2 MiB; a larger entry still fits
             harmless raft.server.log.read.lock.enabled: we take no lock of the log
             rejected raft.server.log.append-entries.compose.enabled: if true; our own builders set false if it is absent
             harmless raft.server.log.segment.cache.num.max: the memory of one more group
             harmless raft.server.log.segment.cache.size.max: the memory of one more group
             harmless raft.server.log.write.buffer.size: the memory of one more group
-            harmless raft.server.log.preallocated.size: the disk space of one more group
+            adapted  raft.server.log.preallocated.size: SegmentSizeFix limits it to 2 MiB
             harmless raft.server.log.force.sync.num: the log is also flushed whenever its queue is empty
             adapted  raft.server.log.log-metadata.enabled: CommitNoticeFix replaces the notice of a commit
             adapted  raft.server.log.corruption.policy: a leader repairs the log; TornLogEntries stops the only voter
