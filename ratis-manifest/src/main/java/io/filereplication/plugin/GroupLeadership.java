@@ -124,7 +124,7 @@ final class GroupLeadership implements Succession.Raft {
         additions = new StalledAdditionFix(context.kind().isFileGroup());
         probedNanos = context.scheduler().nanoTime();
         writerWait = raft.writer::stalledFor;
-        succession = new Succession(reachability, this, context.newLog());
+        succession = new Succession(context.self(), reachability, health.refusals(), this, context.newLog());
         if (!RaftServerConfigKeys.Log.logMetadataEnabled(node.properties)) {
             manifest.watchSessions(
                     new CommitNoticeFix(context::running, context.newScheduler("commits", 1))::onApplied);
@@ -309,6 +309,11 @@ final class GroupLeadership implements Succession.Raft {
     CompletableFuture<?> resign() {
         isStopping = true;
         return succession.resign();
+    }
+
+    /** See {@link Succession#stepAside}. Never blocks, and any thread may call it. */
+    void stepAside() {
+        succession.stepAside();
     }
 
     /** In an application's own group, returns false unless the manifest has stopped. */

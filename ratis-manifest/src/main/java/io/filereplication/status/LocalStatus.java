@@ -108,6 +108,9 @@ public record LocalStatus(
         Map<String, Long> statistics = new LinkedHashMap<>(stats.toMap());
         statistics.putAll(health.statistics());
         unconfirmed.forEach(member -> statistics.put(DiskProbe.unconfirmedRootOf(member), 1L));
+        if (health.refusals().hasHandedOver()) {
+            statistics.put(Refusals.HANDED_OVER, 1L);
+        }
         return new NodeStatus(
                 self,
                 role(division),

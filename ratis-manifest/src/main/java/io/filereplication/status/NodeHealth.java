@@ -55,6 +55,7 @@ public final class NodeHealth {
     private final BooleanSupplier followsLog;
     private final Supplier<Duration> writerWait;
     private final Ticker time;
+    private final Refusals refusals;
 
     // Guarded by this object.
     private final Map<String, Stall> stages = new LinkedHashMap<>();
@@ -108,6 +109,7 @@ public final class NodeHealth {
         this.followsLog = followsLog;
         this.writerWait = writerWait;
         this.time = time;
+        this.refusals = new Refusals(time);
     }
 
     /** Call this once a second. */
@@ -264,14 +266,23 @@ public final class NodeHealth {
         needsProbe = true;
     }
 
-    /** Records a failure of this node's disk, and returns it. */
-    public StorageException diskFailed(StorageException failure) {
+    /** Records a failure of this node's disk in a change of at least {@code bytes}, and returns the failure. */
+    public StorageException diskFailed(StorageException failure, long bytes) {
         if (failure.kind() == StorageException.Kind.NO_ROOM) {
-            putFailed(LocalStatus.diskFull(WRITES_FAIL + "the files"));
+            refused(bytes, LocalStatus.diskFull(WRITES_FAIL + "the files"));
         } else if (failure.kind() == StorageException.Kind.FAILED) {
-            putFailed("this disk fails: " + failure.getMessage());
+            refused(bytes, Code.WRITES_FAIL.problem(WRITES_FAIL + "this disk fails: " + failure.getMessage()));
         }
         return failure;
+    }
+
+    private void refused(long bytes, Problem why) {
+        refusals.refused(bytes, why);
+        putFailed(why);
+    }
+
+    public Refusals refusals() {
+        return refusals;
     }
 
     public synchronized void putSucceeded() {
@@ -290,7 +301,7 @@ public final class NodeHealth {
             boolean isFailing = cause != null
                     && lastNanos - firstNanos >= MIN_OUTAGE.toNanos()
                     && time.nanoTime() - lastNanos < MEMORY.toNanos();
-            return isFailing ? Optional.ofNullable(cause) : Optional.empty();
+            return isFailing ? Optional.ofNullable(cause) : refusals.lasting();
         }
     }
 }

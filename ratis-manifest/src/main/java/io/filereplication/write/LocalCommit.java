@@ -105,6 +105,8 @@ final class LocalCommit {
     boolean isPartOfTree;
     /** See {@link ChangeResult#isRedundant}. Set before {@link #result} succeeds. */
     boolean isRedundant;
+    /** The bytes that the puts have written to this node's disk, or have tried to. */
+    long copiedBytes;
 
     private final LocalNode node;
     private final Combiner combiner;
@@ -354,10 +356,11 @@ final class LocalCommit {
                 for (PendingFile file : files) {
                     file.sync();
                 }
+                node.health().refusals().stored(copiedBytes);
                 become(State.AWAITS_QUORUM);
             }
         } catch (StorageException e) {
-            fail(node.health().diskFailed(e));
+            fail(node.health().diskFailed(e, copiedBytes));
         } catch (RuntimeException | Error e) {
             fail(e);
         }

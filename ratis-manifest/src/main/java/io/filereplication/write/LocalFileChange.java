@@ -150,15 +150,16 @@ final class LocalFileChange extends ChangeDraft {
         try {
             return node.files().beginPut(path, sizeHint);
         } catch (StorageException e) {
-            throw node.health().diskFailed(e);
+            throw node.health().diskFailed(e, commit.copiedBytes + Math.max(0, sizeHint));
         }
     }
 
     private void write(PutFile file, ByteBuffer bytes) throws StorageException {
+        commit.copiedBytes += bytes.remaining();
         try {
             file.write(bytes);
         } catch (StorageException e) {
-            throw node.health().diskFailed(e);
+            throw node.health().diskFailed(e, commit.copiedBytes);
         }
     }
 
@@ -177,8 +178,12 @@ final class LocalFileChange extends ChangeDraft {
         }
         node.scheduler().forEach(open, PendingFile::syncBytes);
         for (PendingFile file : open) {
-            if (!file.syncBytes()) {
-                file.sync(); // throws the reason
+            try {
+                if (!file.syncBytes()) {
+                    file.sync(); // throws the reason
+                }
+            } catch (StorageException e) {
+                throw node.health().diskFailed(e, commit.copiedBytes);
             }
         }
         open.clear();

@@ -67,11 +67,12 @@ public final class SpaceReservations {
     public long missing(long bytes) throws StorageException {
         Disk.Space space = disk.space();
         synchronized (this) {
-            return bytes + outstanding - pooled + reserve(space) - space.freeBytes();
+            return bytes + outstanding - pooled + minFreeBytes(space) - space.freeBytes();
         }
     }
 
-    private static long reserve(Disk.Space space) {
+    /** The number of bytes that must stay free on this disk. */
+    public static long minFreeBytes(Disk.Space space) {
         return Math.min(RESERVE_BYTES, space.totalBytes() / RESERVE_PART);
     }
 
@@ -118,7 +119,7 @@ public final class SpaceReservations {
     /** Reserves {@code bytes} and returns null, or returns an error message if there is too little free space. */
     private @Nullable String shortage(long bytes) throws StorageException {
         Disk.Space space = disk.space();
-        long reserve = reserve(space);
+        long reserve = minFreeBytes(space);
         synchronized (this) {
             if (space.freeBytes() - outstanding - reserve < bytes) {
                 return "No room for " + bytes + " bytes: " + space.freeBytes() + " are free, " + outstanding

@@ -1,0 +1,55 @@
+package io.filereplication.membership;
+
+import io.filereplication.NodeId;
+import io.filereplication.Problem.Code;
+import io.filereplication.disk.Disk.Space;
+import io.filereplication.disk.SpaceReservations;
+import io.filereplication.status.NodeStatus;
+import io.filereplication.status.Refusals;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/** Decides from the statuses of the voters that have replied which of them can store files. */
+record VoterDisks(Map<NodeId, NodeStatus> statuses) {
+    private static final Set<Code> OBSTACLES = Set.of(Code.DISK_FULL, Code.DISK_FAILS, Code.PULLING_PAUSED);
+
+    /** Returns true if the voter is known to have space for a change of this size, and a disk that accepts it. */
+    boolean canStore(NodeId voter, long bytes) {
+        NodeStatus status = statuses.get(voter);
+        return status != null
+                && status.problemDetails().stream().noneMatch(problem -> OBSTACLES.contains(problem.code()))
+                && availableBytes(voter) >= Math.max(1, bytes);
+    }
+
+    /** The bytes that new files can use, including those of the trash. 0 for a voter that has not replied. */
+    long availableBytes(NodeId voter) {
+        NodeStatus status = statuses.get(voter);
+        if (status == null) {
+            return 0;
+        }
+        var space = new Space(status.process().freeBytes(), status.process().diskBytes());
+        return space.freeBytes() + status.trash().bytes() - SpaceReservations.minFreeBytes(space);
+    }
+
+    /** Returns true if the voter is known to store no files, or has recently given up the leadership for its disk. */
+    boolean isFull(NodeId voter) {
+        NodeStatus status = statuses.get(voter);
+        boolean isKnown = status != null && status.process().diskBytes() > 0;
+        return isKnown && (!canStore(voter, 1) || formerLeaders().contains(voter));
+    }
+
+    /** The voters that have recently given up the leadership for their disks. */
+    Set<NodeId> formerLeaders() {
+        return statuses.values().stream()
+                .filter(status -> status.statistics().containsKey(Refusals.HANDED_OVER))
+                .map(NodeStatus::id)
+                .collect(Collectors.toSet());
+    }
+
+    /** Returns true if the voter is ready, and has the files up to this log index. */
+    boolean isCaughtUp(NodeId voter, long index) {
+        NodeStatus status = statuses.get(voter);
+        return status != null && status.fullyCaughtUp() && status.hasEveryFileUpTo(index);
+    }
+}

@@ -1,0 +1,103 @@
+package io.filereplication.status;
+
+import io.filereplication.Problem;
+import io.filereplication.time.Ticker;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The changes of this node that its own disk has refused. A stored change ends only the refusals that are no larger,
+ * because a writer's token can fit on a disk on which its checkpoint does not.
+ *
+ * <p>Thread-safe. Never blocks.
+ */
+public final class Refusals {
+    /** The name of a statistic that exists while {@link #hasHandedOver} is true. */
+    public static final String HANDED_OVER = "handed_over_for_disk";
+
+    private static final Duration LASTING = Duration.ofSeconds(15);
+    /** Without another attempt, a refusal counts for this long, because nothing shows a repair. */
+    private static final Duration RECENT = Duration.ofSeconds(30);
+    /** A refusal repeats an earlier one after a pause of up to this length, such as the backoff of a program. */
+    private static final Duration MAX_PAUSE = Duration.ofMinutes(2);
+
+    private static final Duration HAND_OVER_MEMORY = Duration.ofMinutes(10);
+
+    private final Ticker time;
+    /** One series for each power of two of the size, which bounds their number. */
+    private final Map<Long, Series> bySize = new HashMap<>();
+
+    private long largestStoredBytes;
+    private @Nullable Long handOverNanos;
+
+    /** Refusals of similar sizes. {@code bytes} and {@code cause} are those of the last one. */
+    private record Series(long bytes, Problem cause, long firstNanos, long lastNanos) {}
+
+    public Refusals(Ticker time) {
+        this.time = time;
+    }
+
+    /** Records the refusal of a change that needs at least {@code bytes}. */
+    public synchronized void refused(long bytes, Problem cause) {
+        long now = time.nanoTime();
+        long needed = Math.max(1, bytes); // Deletes and empty files also succeed on full disks.
+        bySize.values().removeIf(series -> !isWithin(MAX_PAUSE, series.lastNanos()));
+        bySize.compute(
+                Long.highestOneBit(needed),
+                (_, earlier) -> new Series(needed, cause, earlier == null ? now : earlier.firstNanos(), now));
+    }
+
+    /** Records that the disk has stored a change of this size. */
+    public synchronized void stored(long bytes) {
+        bySize.values().removeIf(series -> series.bytes() <= bytes);
+        largestStoredBytes = Math.max(largestStoredBytes, bytes);
+    }
+
+    /** The size of the smallest change that was recently refused, or 0 if there is none. */
+    public synchronized long bytes() {
+        return bySize.values().stream()
+                .filter(series -> isWithin(RECENT, series.lastNanos()))
+                .mapToLong(Series::bytes)
+                .min()
+                .orElse(0);
+    }
+
+    /** The cause of the last refusal, if it is recent and the refusals have been repeated for 15 s. */
+    public synchronized Optional<Problem> lasting() {
+        long now = time.nanoTime();
+        return bySize.values().stream()
+                .min(Comparator.comparingLong(series -> now - series.lastNanos()))
+                .filter(last -> isWithin(RECENT, last.lastNanos()))
+                .filter(last -> bySize.values().stream()
+                        .anyMatch(any -> last.lastNanos() - any.firstNanos() >= LASTING.toNanos()))
+                .map(Series::cause);
+    }
+
+    /** Call this while another node leads. */
+    public synchronized void following() {
+        largestStoredBytes = 0;
+    }
+
+    /** Returns true if this node has stored a change of at least half this size since it became the leader. */
+    public synchronized boolean hasStoredAsLeader(long bytes) {
+        return 2 * largestStoredBytes >= bytes;
+    }
+
+    /** Records that this node hands over because of the refusals. */
+    public synchronized void handingOver() {
+        handOverNanos = time.nanoTime();
+    }
+
+    /** Returns true for ten minutes after {@link #handingOver}. */
+    public synchronized boolean hasHandedOver() {
+        return handOverNanos != null && isWithin(HAND_OVER_MEMORY, handOverNanos);
+    }
+
+    private boolean isWithin(Duration duration, long sinceNanos) {
+        return time.nanoTime() - sinceNanos < duration.toNanos();
+    }
+}
