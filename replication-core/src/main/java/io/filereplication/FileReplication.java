@@ -328,6 +328,13 @@ public interface FileReplication {
      */
     long lastSwitch();
 
+    /** Tells {@code OneWriter} when to write. The result can change, so do not keep it. */
+    @Internal
+    default Leadership leadership() {
+        throw new IllegalArgumentException(getClass().getName()
+                + " does not know which node leads: pass the files of a node, or an InMemoryFileReplication");
+    }
+
     /**
      * Completes when this node has applied everything that was committed before this call. Reads after that are
      * linearizable, whatever Ratis's read option is. Costs one round trip to a quorum, which concurrent calls share.

@@ -69,6 +69,7 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
         FILE_GROUP_REMOVED("the-file-group-was-removed"),
         VIEWS_STALLED("followed-views-do-not-advance"),
         CALLBACKS_STALLED("callbacks-get-no-thread"),
+        WRITER_FAILS("the-writer-keeps-failing"),
         APPLICATION_GROUP_CLOSED("ratis-has-closed-the-group-of-the-application"),
         EARLIER_FILES("a-server-has-files-of-an-earlier-group"),
         ENTRIES_BLOCKED("a-member-gets-no-log-entries"),

@@ -72,10 +72,13 @@ class ReadmeTest {
     /** {@code .ci/example} runs that example, whose demo freezes and kills its writers. */
     @Test
     void theCodeOfOneWriterIsThatOfTheExample() throws Exception {
+        String sources = PROJECTS + "/rocksdb-failover/src/main/java/example/failover/";
+        String example = (Documents.read(sources + "RocksEngine.java") + Documents.read(sources + "Server.java"))
+                .replaceAll("\\s+", " ");
+
         assertThat(Documents.blocks(Documents.root().resolve("docs/one-writer.md"), "java"))
-                .extracting(block -> "package example.failover;\n\n" + block.text())
-                .containsExactly(
-                        Documents.read(PROJECTS + "/rocksdb-failover/src/main/java/example/failover/OneWriter.java"));
+                .isNotEmpty()
+                .allSatisfy(block -> assertThat(example).contains(block.text().replaceAll("\\s+", " ")));
     }
 
     @Test

@@ -13,10 +13,13 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FollowedViews;
 import io.filereplication.GroupId;
+import io.filereplication.Internal;
+import io.filereplication.Leadership;
 import io.filereplication.NodeId;
 import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
+import io.filereplication.Problem;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Names;
@@ -64,10 +67,12 @@ import java.util.List;
 import java.util.LongSummaryStatistics;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Queue;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -133,6 +138,7 @@ public class InMemoryFileReplication implements FileReplication {
     /** Each element throws the failure of one commit. */
     private final Queue<Call<?>> failures = new ConcurrentLinkedQueue<>();
 
+    private final ChosenLeader leader = new ChosenLeader();
     private @Nullable Announcements announcements;
 
     public InMemoryFileReplication() {
@@ -181,6 +187,40 @@ public class InMemoryFileReplication implements FileReplication {
         failures.add(() -> {
             throw failure;
         });
+    }
+
+    /**
+     * Decides which {@link io.filereplication.failover.OneWriter} leads. Several writers can share this fake, and stand
+     * for several instances. Until this call, the first one that starts is the leader. Only this call moves the
+     * leadership, even if an engine keeps failing.
+     *
+     * @param address the address of the writer that leads from now on; null if none does
+     */
+    public void setLeader(@Nullable String address) {
+        leader.choice.set(Optional.ofNullable(address));
+    }
+
+    @Internal
+    @Override
+    public Leadership leadership() {
+        return leader;
+    }
+
+    private static final class ChosenLeader implements Leadership {
+        /** Null before the first choice. */
+        final AtomicReference<Optional<String>> choice = new AtomicReference<>();
+
+        @Override
+        public boolean isLeader(String address) {
+            choice.compareAndSet(null, Optional.of(address));
+            return Optional.of(address).equals(choice.get());
+        }
+
+        @Override
+        public void stepAside() {}
+
+        @Override
+        public void report(FilePath token, @Nullable Problem problem) {}
     }
 
     private void deliverEvents() {

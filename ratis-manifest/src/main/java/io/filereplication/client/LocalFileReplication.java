@@ -13,6 +13,7 @@ import io.filereplication.FileReplication;
 import io.filereplication.FileToHold;
 import io.filereplication.FollowedViews;
 import io.filereplication.HoldAnswer;
+import io.filereplication.Leadership;
 import io.filereplication.Lsn;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
@@ -79,6 +80,7 @@ public final class LocalFileReplication extends Writes {
     private final ViewFollowers followers;
 
     private volatile boolean closed;
+    private volatile @Nullable Leadership leadership;
 
     /**
      * {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. {@link OfflineIndex} explains
@@ -105,6 +107,16 @@ public final class LocalFileReplication extends Writes {
                 log);
         node.manifest().addListener(followers);
         store.watchPublished(followers::published);
+    }
+
+    /** Call this before the program gets this object. */
+    public void setLeadership(Leadership leadership) {
+        this.leadership = leadership;
+    }
+
+    @Override
+    public Leadership leadership() {
+        return Objects.requireNonNull(leadership, "leadership");
     }
 
     @Override

@@ -1,7 +1,6 @@
 package example.failover;
 
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.URI;
@@ -16,6 +15,7 @@ import java.security.SecureRandom;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashSet;
 import java.util.HexFormat;
 import java.util.List;
@@ -24,6 +24,8 @@ import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.rocksdb.RocksDB;
 
 /**
  * Runs three servers as processes. Freezes the writer just before a commit, and then kills and wipes its successor.
@@ -77,7 +79,7 @@ public final class Demo {
         double pause = Duration.between(killed.get(), Instant.now()).toMillis() / 1000.0;
         System.out.printf(Locale.ROOT, "Killed %s. Writes resumed after %.1f s.%n", successor.name, pause);
 
-        Store.delete(successor.home);
+        delete(successor.home);
         successor.start();
         System.out.printf("Wiped %s, and started it again.%n", successor.name);
         write(WRITES, members);
@@ -147,6 +149,14 @@ public final class Demo {
         require(kill.onExit().join().exitValue() == 0, "Cannot send " + name + " to the process " + pid);
     }
 
+    private static void delete(Path tree) throws IOException {
+        try (Stream<Path> all = Files.walk(tree)) {
+            for (Path each : all.sorted(Comparator.reverseOrder()).toList()) {
+                Files.delete(each);
+            }
+        }
+    }
+
     private int freePort() throws IOException {
         try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             return ports.add(socket.getLocalPort()) ? socket.getLocalPort() : freePort();
@@ -156,13 +166,14 @@ public final class Demo {
     /** A {@link Server} that obeys the file {@link #FREEZE}. */
     public static final class FreezingServer {
         public static void main(String[] args) {
-            Server.run(args, () -> {
-                try {
+            Server.run(args, new RocksEngine() {
+                @Override
+                public Path checkpoint(RocksDB db, Path scratch) throws Exception {
+                    Path checkpoint = super.checkpoint(db, scratch);
                     if (Files.deleteIfExists(Path.of(args[1], FREEZE))) {
                         signal("STOP", ProcessHandle.current().pid());
                     }
-                } catch (IOException e) {
-                    throw new UncheckedIOException(e);
+                    return checkpoint;
                 }
             });
         }

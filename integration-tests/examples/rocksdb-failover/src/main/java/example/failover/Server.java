@@ -1,20 +1,23 @@
 package example.failover;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import io.filereplication.ChangeRefusedException;
+import io.filereplication.FilePath;
+import io.filereplication.FollowedViews;
+import io.filereplication.failover.OneWriter;
 import io.filereplication.plugin.FileReplicationNode;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.Executors;
 import org.rocksdb.RocksDB;
+import org.rocksdb.WriteOptions;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -23,38 +26,38 @@ public final class Server {
     private static final Logger LOG = LoggerFactory.getLogger(Server.class);
     private static final int MAX_VALUE_BYTES = 1 << 20;
 
-    private final String address;
+    /** The checkpoints make the writes durable, so RocksDB needs no log of its own. */
+    private final WriteOptions writeOptions = new WriteOptions().setDisableWAL(true);
+
     private final FileReplicationNode node;
-    private final Store store;
+    private final OneWriter<RocksDB> writer;
 
     public static void main(String[] args) {
-        run(args, () -> {});
+        run(args, new RocksEngine());
     }
 
-    static void run(String[] args, Runnable beforeCommit) {
+    static void run(String[] args, RocksEngine engine) {
         if (args.length < 4) {
             throw new IllegalArgumentException(
                     "Usage: Server NAME DIRECTORY HTTP_PORT NAME=HOST:RAFT_PORT:DATA_PORT...");
         }
         try {
-            RocksDB.loadLibrary();
             List<String> peers = List.of(args).subList(3, args.length);
-            new Server(args[0], Path.of(args[1]), Integer.parseInt(args[2]), peers, beforeCommit);
+            new Server(args[0], Path.of(args[1]), Integer.parseInt(args[2]), peers, engine);
         } catch (Exception e) {
             LOG.error("The server cannot start", e);
             System.exit(1);
         }
     }
 
-    private Server(String name, Path directory, int port, List<String> peers, Runnable beforeCommit) throws Exception {
-        address = "http://127.0.0.1:" + port;
+    private Server(String name, Path directory, int port, List<String> peers, RocksEngine engine) throws Exception {
+        String address = "http://127.0.0.1:" + port;
         Map<String, String> settings = Map.of(
                 "node.machine", name, "node.peers", String.join(",", peers), "node.join", "" + (peers.size() > 1));
         node = FileReplicationNode.newBuilder().configure(directory, settings).build();
         node.start();
-        Runtime.getRuntime().addShutdownHook(new Thread(node::close));
-        store = new Store(node.group(), directory, address, beforeCommit);
-        Executors.newSingleThreadScheduledExecutor().scheduleWithFixedDelay(this::follow, 0, 100, MILLISECONDS);
+        writer = OneWriter.start(node.files(), "db/", FilePath.of("db-writer"), address, directory.resolve("db"), engine);
+        Runtime.getRuntime().addShutdownHook(new Thread(this::close));
 
         HttpServer http = HttpServer.create(new InetSocketAddress("127.0.0.1", port), 0);
         http.setExecutor(Executors.newCachedThreadPool());
@@ -62,24 +65,20 @@ public final class Server {
         http.start();
     }
 
-    private void follow() {
-        try {
-            store.followLeadership();
-        } catch (Exception e) {
-            LOG.warn("This instance cannot become the writer yet: {}", e.toString());
-        }
+    private void close() {
+        writer.close();
+        node.close();
     }
 
     private Response handle(HttpExchange request) throws Exception {
         byte[] key = request.getRequestURI().getPath().substring(1).getBytes(UTF_8);
         if (key.length == 0) {
-            boolean isReady = node.group().fullyCaughtUp()
-                    && OneWriter.address(node.files()).isPresent();
+            boolean isReady = node.group().fullyCaughtUp() && writer.address().isPresent();
             return isReady ? new Response(200, "ready") : new Response(503, "not ready");
         }
         return switch (request.getRequestMethod()) {
             case "GET" -> {
-                byte[] value = store.get(key);
+                byte[] value = get(key);
                 yield value == null ? new Response(404, "There is no such key") : new Response(200, value);
             }
             case "PUT" -> put(key, request);
@@ -87,21 +86,34 @@ public final class Server {
         };
     }
 
+    /** Sees every acknowledged write. Returns null for an unknown key. */
+    private byte[] get(byte[] key) throws Exception {
+        try (FollowedViews.Lease lease = writer.views().acquireCurrent(Duration.ofSeconds(10))) {
+            if (lease.view().files().isEmpty()) {
+                return null;
+            }
+            String directory = lease.directory().resolve("db").toString();
+            try (RocksDB view = RocksDB.openReadOnly(RocksEngine.OPTIONS, directory)) {
+                return view.get(key);
+            }
+        }
+    }
+
     private Response put(byte[] key, HttpExchange request) throws Exception {
         byte[] value = request.getRequestBody().readNBytes(MAX_VALUE_BYTES + 1);
         if (value.length > MAX_VALUE_BYTES) {
             return new Response(413, "Send at most " + MAX_VALUE_BYTES + " bytes");
         }
-        if (store.put(key, value)) {
-            return new Response(200, "stored");
+        try {
+            return writer.write(db -> {
+                db.put(writeOptions, key, value);
+                return new Response(200, "stored");
+            });
+        } catch (OneWriter.NotWriterException e) {
+            String path = request.getRequestURI().getRawPath();
+            e.address().ifPresent(other -> request.getResponseHeaders().set("Location", other + path));
+            return new Response(e.address().isPresent() ? 307 : 503, e.getMessage());
         }
-        Optional<String> writer = OneWriter.address(node.files()).filter(other -> !other.equals(address));
-        if (writer.isEmpty()) {
-            return new Response(503, "There is no writer yet");
-        }
-        request.getResponseHeaders()
-                .set("Location", writer.get() + request.getRequestURI().getRawPath());
-        return new Response(307, "The writer is " + writer.get());
     }
 
     private void respond(HttpExchange request) throws IOException {

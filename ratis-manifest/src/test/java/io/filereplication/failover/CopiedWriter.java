@@ -1,4 +1,4 @@
-package example.failover;
+package io.filereplication.failover;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileChange;
@@ -18,8 +18,8 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 
-/** Publishes the checkpoints of a database. After any failure, create a new one. Not thread-safe. */
-final class OneWriter {
+/** The class that programs have copied from the manual of 2.0.0. */
+final class CopiedWriter {
     static final String PREFIX = "db/";
     private static final FilePath TOKEN = FilePath.of("db-writer");
 
@@ -28,7 +28,7 @@ final class OneWriter {
     private Set<FilePath> published = new HashSet<>();
 
     /** Takes the token, and then fills the empty directory {@code work} with the last checkpoint. */
-    OneWriter(FileReplication files, FollowedViews views, String address, Path work) throws Exception {
+    CopiedWriter(FileReplication files, FollowedViews views, String address, Path work) throws Exception {
         this.files = files;
         byte[] claim = UUID.randomUUID().toString().getBytes(StandardCharsets.UTF_8); // no two tokens are equal
         try (FileChange change = files.change()) {

@@ -1,0 +1,76 @@
+package io.filereplication.failover;
+
+import io.filereplication.time.Backoff;
+import io.filereplication.time.Ticker;
+import java.time.Duration;
+
+/**
+ * The failures of a writer since its last published checkpoint. An engine that opens ends no streak, because it may
+ * fail at each checkpoint. Not thread-safe.
+ */
+final class FailureStreak {
+    /** Fewer failures are no reason to alarm anybody. */
+    private static final int MIN_FAILURES = 3;
+
+    private static final Backoff RETRIES = new Backoff(Duration.ofMillis(100), Duration.ofSeconds(2));
+    /** Grows, because a damaged checkpoint fails on every member, and each hand-over interrupts all puts. */
+    private static final Backoff HAND_OVERS = new Backoff(Duration.ofSeconds(15), Duration.ofMinutes(10));
+    /** Ends the streak of a writer that has got no write since. */
+    private static final Duration MAX_GAP = Duration.ofMinutes(1);
+
+    private final Ticker clock;
+    private int failures;
+    private int handOvers;
+    /** The time of the first failure, or of the last attempt to hand over. */
+    private long beginNanos;
+
+    private long lastNanos;
+
+    FailureStreak(Ticker clock) {
+        this.clock = clock;
+    }
+
+    /** Counts a failure, and returns true if the node should try to hand over now. */
+    boolean failed() {
+        long now = clock.nanoTime();
+        if (isOver()) {
+            failures = 0;
+            beginNanos = now;
+        }
+        failures++;
+        lastNanos = now;
+        if (!keepsFailing() || now - beginNanos < HAND_OVERS.pause(handOvers).toNanos()) {
+            return false;
+        }
+        handOvers++;
+        beginNanos = now;
+        return true;
+    }
+
+    void published() {
+        failures = 0;
+        handOvers = 0;
+    }
+
+    /** Keeps the pause before the next hand-over, which must grow while the leadership goes round. */
+    void leadershipEnded() {
+        failures = 0;
+    }
+
+    boolean keepsFailing() {
+        return failures >= MIN_FAILURES && !isOver();
+    }
+
+    /** The first failure has no pause. */
+    boolean mayOpen() {
+        return failures <= 1 || sinceLast().compareTo(RETRIES.pause(failures - 2)) >= 0;
+    }
+
+    private boolean isOver() {
+        return failures == 0 || sinceLast().compareTo(MAX_GAP) > 0;
+    }
+
+    private Duration sinceLast() {
+        return Duration.ofNanos(clock.nanoTime() - lastNanos);
+    }
+}

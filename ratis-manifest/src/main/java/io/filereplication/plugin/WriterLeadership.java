@@ -1,0 +1,40 @@
+package io.filereplication.plugin;
+
+import io.filereplication.FilePath;
+import io.filereplication.Leadership;
+import io.filereplication.Problem;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.ConcurrentSkipListMap;
+import org.jspecify.annotations.Nullable;
+
+/** Connects the program's {@code OneWriter}s to the leadership and the status of their group. */
+final class WriterLeadership implements Leadership {
+    private final GroupContext context;
+    private final GroupLeadership leadership;
+    private final Map<FilePath, Problem> problems = new ConcurrentSkipListMap<>();
+
+    WriterLeadership(GroupContext context, GroupLeadership leadership) {
+        this.context = context;
+        this.leadership = leadership;
+    }
+
+    @Override
+    public boolean isLeader(String address) {
+        return context.isLeader();
+    }
+
+    @Override
+    public void stepAside() {
+        leadership.stepAside();
+    }
+
+    @Override
+    public void report(FilePath token, @Nullable Problem problem) {
+        problems.compute(token, (_, _) -> problem);
+    }
+
+    Optional<Problem> problem() {
+        return problems.values().stream().findFirst();
+    }
+}

@@ -1,0 +1,68 @@
+package io.filereplication.failover;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class FailureStreakTest {
+    private Duration now = Duration.ZERO;
+    private final FailureStreak streak = new FailureStreak(() -> now.toNanos());
+
+    /** Fails once a second, and returns the seconds between the start and the attempts to hand over. */
+    private List<Integer> failFor(int seconds) {
+        List<Integer> handOvers = new ArrayList<>();
+        for (int second = 0; second < seconds; second++) {
+            if (streak.failed()) {
+                handOvers.add(second);
+            }
+            now = now.plusSeconds(1);
+        }
+        return handOvers;
+    }
+
+    @Test
+    void thePauseBeforeAHandOverDoublesUpToTenMinutes() {
+        assertThat(failFor(2_200)).containsExactly(15, 45, 105, 225, 465, 945, 1_545, 2_145);
+    }
+
+    @Test
+    void thePauseGrowsWhileTheLeadershipGoesRoundAndACheckpointResetsIt() {
+        assertThat(failFor(16)).containsExactly(15);
+        streak.leadershipEnded();
+        assertThat(streak.keepsFailing()).isFalse();
+        assertThat(failFor(31)).containsExactly(30);
+
+        streak.published();
+        assertThat(failFor(16)).containsExactly(15);
+    }
+
+    @Test
+    void rareFailuresAreNoStreak() {
+        for (int i = 0; i < 10; i++) {
+            assertThat(streak.failed()).isFalse();
+            assertThat(streak.keepsFailing()).isFalse();
+            now = now.plusSeconds(61);
+        }
+    }
+
+    @Test
+    void aStreakEndsAMinuteAfterItsLastFailure() {
+        failFor(3);
+        assertThat(streak.keepsFailing()).isTrue();
+        now = now.plusSeconds(60);
+        assertThat(streak.keepsFailing()).isFalse();
+    }
+
+    @Test
+    void onlyTheFirstFailureHasNoPause() {
+        streak.failed();
+        assertThat(streak.mayOpen()).isTrue();
+        streak.failed();
+        assertThat(streak.mayOpen()).isFalse();
+        now = now.plusMillis(100);
+        assertThat(streak.mayOpen()).isTrue();
+    }
+}
