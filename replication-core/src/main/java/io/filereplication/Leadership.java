@@ -5,7 +5,9 @@ import org.jspecify.annotations.Nullable;
 /** The node as {@code OneWriter} sees it. Thread-safe, and no method blocks. */
 @Internal
 public interface Leadership {
-    /** Returns true if the instance at {@code address} is to write. A real node has only one, and ignores the address. */
+    /**
+     * Returns true if the instance at {@code address} is to write. A real node has only one, and ignores the address.
+     */
     boolean isLeader(String address);
 
     /** Tries once to hand the leadership to a voter that can store files. Does nothing if there is none. */

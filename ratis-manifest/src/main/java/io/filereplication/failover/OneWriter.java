@@ -37,7 +37,7 @@ import org.slf4j.LoggerFactory;
  * voter, and close it before the node.
  *
  * <pre>{@code
- * OneWriter<RocksDB> writer = OneWriter.start(node.files(), "db/", FilePath.of("db-writer"), address, directory, engine);
+ * var writer = OneWriter.start(node.files(), "db/", FilePath.of("db-writer"), address, directory, engine);
  * writer.write(db -> {
  *     db.put(key, value);
  *     return null;
@@ -240,7 +240,8 @@ public final class OneWriter<E> implements AutoCloseable {
         this.lock = lock;
         this.views = views;
         streak = new FailureStreak(clock);
-        thread = Thread.ofPlatform().name("writer-" + settings.prefix()).daemon().unstarted(this::run);
+        thread =
+                Thread.ofPlatform().name("writer-" + settings.prefix()).daemon().unstarted(this::run);
     }
 
     /**
@@ -291,7 +292,8 @@ public final class OneWriter<E> implements AutoCloseable {
 
     /** The address of the last writer that this node has seen, which may be this one. */
     public Optional<String> address() {
-        return Optional.ofNullable(settings.currentToken()).map(token -> token.attributes().asMap().get(ADDRESS));
+        return Optional.ofNullable(settings.currentToken())
+                .map(token -> token.attributes().asMap().get(ADDRESS));
     }
 
     /**
@@ -431,7 +433,10 @@ public final class OneWriter<E> implements AutoCloseable {
         var _ = Thread.interrupted();
         endTenure();
         if (!streak.keepsFailing()) {
-            LOG.warn("The writer of {} has failed, and starts again from the last checkpoint", settings.prefix(), failure);
+            LOG.warn(
+                    "The writer of {} has failed, and starts again from the last checkpoint",
+                    settings.prefix(),
+                    failure);
         }
         boolean mustHandOver = streak.failed();
         if (streak.keepsFailing()) {

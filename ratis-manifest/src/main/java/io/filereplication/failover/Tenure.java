@@ -116,14 +116,16 @@ final class Tenure<E> implements AutoCloseable {
         Set<String> directories = new HashSet<>();
         try (FollowedViews.Lease lease = views.acquireCurrent(CHECKOUT_TIMEOUT)) {
             if (lease.view().excluded() > 0) {
-                throw new IOException("This node's filter excludes " + lease.view().excluded() + " of the files below "
-                        + settings.prefix() + ": let every voter store all of them");
+                throw new IOException(
+                        "This node's filter excludes " + lease.view().excluded() + " of the files below "
+                                + settings.prefix() + ": let every voter store all of them");
             }
             for (FileEntry file : lease.view().files()) {
                 String name = settings.nameOf(file.path());
                 Path target = Trees.createParents(work, name, directories);
                 if (settings.engine().isImmutable(name)) {
-                    Files.createLink(target, lease.directory().resolve(file.path().value()));
+                    Files.createLink(
+                            target, lease.directory().resolve(file.path().value()));
                 } else {
                     try (InputStream verified = settings.files().open(file).newInputStream()) {
                         Files.copy(verified, target);

@@ -57,7 +57,9 @@ class OneWriterOnNodesTest {
 
     /** Returns the instance that has acknowledged the callback. */
     private Instance awaitWrite(OneWriter.Write<Journal, ?> write) {
-        return await().atMost(TIMEOUT).until(() -> tryWrite(write), Optional::isPresent).orElseThrow();
+        return await().atMost(TIMEOUT)
+                .until(() -> tryWrite(write), Optional::isPresent)
+                .orElseThrow();
     }
 
     private Optional<Instance> tryWrite(OneWriter.Write<Journal, ?> write) throws InterruptedException {

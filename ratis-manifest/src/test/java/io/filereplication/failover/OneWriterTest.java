@@ -299,8 +299,12 @@ class OneWriterTest {
 
         gate.open();
 
-        assertThatThrownBy(before::get).isInstanceOf(ChangeRefusedException.class).hasCause(cause);
-        assertThatThrownBy(thrower::get).isInstanceOf(ChangeRefusedException.class).hasCause(cause);
+        assertThatThrownBy(before::get)
+                .isInstanceOf(ChangeRefusedException.class)
+                .hasCause(cause);
+        assertThatThrownBy(thrower::get)
+                .isInstanceOf(ChangeRefusedException.class)
+                .hasCause(cause);
         assertThat(after.get()).isEqualTo(2);
         assertThat(published(a)).containsExactly("first", "after");
         assertThat(engine.opens).hasValue(2);
