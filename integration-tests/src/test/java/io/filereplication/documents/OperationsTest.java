@@ -102,7 +102,8 @@ class OperationsTest {
                 "integration-tests/examples/large-values/README.md",
                 "integration-tests/examples/lucene-search/README.md",
                 "integration-tests/examples/parquet-store/README.md",
-                "integration-tests/examples/spring-models/README.md"
+                "integration-tests/examples/spring-models/README.md",
+                "integration-tests/examples/sqlite-failover/README.md"
             })
     void createsTheSecretWithAnIdAsTheMessagesRecommend(String document) throws Exception {
         assertThat(Documents.read(document).replaceAll("> \\w+/secret\\)", "> FILE)"))

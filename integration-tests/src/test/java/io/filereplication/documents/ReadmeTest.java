@@ -147,7 +147,8 @@ class ReadmeTest {
                 PROJECTS + "/lucene-search/pom.xml",
                 PROJECTS + "/parquet-store/pom.xml",
                 PROJECTS + "/rocksdb-failover/pom.xml",
-                PROJECTS + "/spring-models/pom.xml")) {
+                PROJECTS + "/spring-models/pom.xml",
+                PROJECTS + "/sqlite-failover/pom.xml")) {
             assertThat(Documents.read(file))
                     .containsIgnoringWhitespaces("ratis-manifest</artifactId><version>" + version + "</version>");
         }

@@ -1,0 +1,33 @@
+package example.sqlite;
+
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.List;
+
+/** Statements as {@link Database.Work}. */
+final class Sql {
+    private Sql() {}
+
+    static Database.Work<Integer> update(String sql) {
+        return connection -> Copy.execute(connection, sql);
+    }
+
+    /** Returns the first column. */
+    static Database.Work<List<String>> rows(String sql) {
+        return connection -> rows(connection, sql);
+    }
+
+    static List<String> rows(Connection connection, String sql) throws SQLException {
+        try (Statement statement = connection.createStatement();
+                ResultSet result = statement.executeQuery(sql)) {
+            List<String> rows = new ArrayList<>();
+            while (result.next()) {
+                rows.add(result.getString(1));
+            }
+            return rows;
+        }
+    }
+}
