@@ -36,7 +36,7 @@ record FootprintBenchmark(Workspace workspace, Report report, boolean quick) {
         RATIS(Kind.RATIS, TWO_PROCESSORS),
         FLOOR(Kind.FLOOR, TWO_PROCESSORS),
         NODE(Kind.NODE, TWO_PROCESSORS),
-        /** Has the options of the checklist for production. */
+        /** Has the options for Netty that the manual gives under "Sizing". */
         NODE_64(
                 Kind.NODE,
                 "-XX:ActiveProcessorCount=64",

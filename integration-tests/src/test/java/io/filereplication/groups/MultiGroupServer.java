@@ -54,7 +54,7 @@ final class MultiGroupServer {
 
     /**
      * @param hasFiles false for Ratis's own builder, without any call of ours
-     * @param followsChecklist true if the program applies the settings of our checklist for production
+     * @param followsChecklist true if the program applies the settings that our manual recommends for production
      * @param removesRemotely true if the program removes its groups through a {@link RaftClient}
      * @param transfersSnapshots true if the program switches Ratis's transfer off, so that we ship the manifests
      * @param closesInterrupted true if the program closes its servers on an interrupted thread, as IoTDB does
