@@ -25,6 +25,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.LongSupplier;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
@@ -112,8 +113,12 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private volatile long reportedIndex = -1;
     /** See {@link #relyOnShippingIf}. */
     private volatile BooleanSupplier isShipped = () -> false;
+
+    private volatile LongSupplier leastLeased = () -> Long.MAX_VALUE;
     /** False if the user has switched automatic snapshots off, or a member behind a purged log could not get one. */
     private volatile boolean limitsLog;
+    /** False if the user has said whether a purge waits for members, or a member could not get a snapshot. */
+    private volatile boolean ignoresSilentMembers;
     /** False if the user has set the number of entries that a purge preserves. */
     private volatile boolean keepsLogOfOlder;
     /**
@@ -174,9 +179,12 @@ public final class ManifestStateMachine extends BaseStateMachine {
 
     /**
      * Says whether the plugin transfers the snapshots instead of Ratis. {@link #initialize} evaluates the condition.
+     *
+     * @param leastLeased returns the smallest log index that a member needs after the snapshot that it is fetching
      */
-    public void relyOnShippingIf(BooleanSupplier condition) {
+    public void relyOnShippingIf(BooleanSupplier condition, LongSupplier leastLeased) {
         isShipped = condition;
+        this.leastLeased = leastLeased;
     }
 
     /** Index of the last snapshot that the leader installed since this process began, or -1. */
@@ -234,6 +242,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
                 ? SnapshotChunkFix.fits(properties)
                 : isShipped.getAsBoolean();
         limitsLog = properties.getBoolean(Snapshot.AUTO_TRIGGER_ENABLED_KEY, isTransferred);
+        ignoresSilentMembers = isTransferred && properties.get(Log.PURGE_UPTO_SNAPSHOT_INDEX_KEY) == null;
         keepsLogOfOlder = properties.get(Log.PURGE_PRESERVATION_LOG_NUM_KEY) == null;
         if (properties.get(Snapshot.RETENTION_FILE_NUM_KEY) == null) {
             files.retainTwo();
@@ -425,8 +434,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Makes Ratis call {@link #takeSnapshot} for this group. A direct purge would ignore the leases of members that are
-     * catching up, and the server's settings. After a failure, the next snapshot purges more.
+     * Makes Ratis call {@link #takeSnapshot} for this group. A purge belongs on the thread that applies the log, where
+     * Ratis also checks the members and the server's settings. After a failure, the next snapshot purges more.
      */
     private void requestPurge() {
         isPurging = true;
@@ -473,7 +482,21 @@ public final class ManifestStateMachine extends BaseStateMachine {
             return RaftLog.INVALID_LOG_INDEX;
         }
         reportedIndex = limit;
+        if (ignoresSilentMembers) {
+            purgePastSilentMembers(limit);
+        }
         return limit;
+    }
+
+    private void purgePastSilentMembers(long limit) throws IOException {
+        // The leased entry itself stays too, because the leader names it when it sends the next one.
+        long end = Math.min(Math.min(limit, snapshots.olderIndex()), leastLeased.getAsLong() - 1);
+        try {
+            SilentMembers.purgePast(
+                    getServer().join().getDivision(getGroupId()), end, observer::silence, manifest.log());
+        } catch (GroupMismatchException e) {
+            LOG.debug("Group {} was just removed", getGroupId(), e);
+        }
     }
 
     /**

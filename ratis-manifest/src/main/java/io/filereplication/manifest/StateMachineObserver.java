@@ -1,12 +1,13 @@
 package io.filereplication.manifest;
 
 import io.filereplication.NodeId;
+import java.time.Duration;
 import java.util.Set;
 
 /**
  * Receives the events of a {@link ManifestStateMachine} that are not entries of the manifest. Internal: not for
  * applications. Ratis's threads call these methods, sometimes under locks, so an implementation must return at once.
- * Exceptions are logged and ignored.
+ * The exceptions of events are logged and ignored.
  */
 public interface StateMachineObserver {
     /** Ignores all events. */
@@ -20,6 +21,14 @@ public interface StateMachineObserver {
      * during a change. Called under the server's lock.
      */
     default void configurationChanged(long index, Set<NodeId> members) {}
+
+    /**
+     * Returns the time for which {@code member} has not responded to this node, or zero if that is unknown. Called
+     * before a purge, on the thread that applies the log.
+     */
+    default Duration silence(NodeId member) {
+        return Duration.ZERO;
+    }
 
     /**
      * Ratis could not write its log, and will not try again before a restart. Called on the thread that writes the log.

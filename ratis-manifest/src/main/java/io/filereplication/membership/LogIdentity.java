@@ -66,6 +66,7 @@ public final class LogIdentity {
     /** Peers to which a periodic log request is in flight. */
     private final Set<NodeId> pollsInFlight = ConcurrentHashMap.newKeySet();
 
+    private final Map<NodeId, Long> firstPolledNanos = new ConcurrentHashMap<>();
     private final Map<NodeId, Long> respondedNanos = new ConcurrentHashMap<>();
     private final Map<NodeId, String> mismatches = new ConcurrentHashMap<>();
     /** Peers whose last response showed a different history or a diverged log. */
@@ -162,12 +163,14 @@ public final class LogIdentity {
      */
     void pollAll(boolean mayShare) {
         Set<NodeId> all = peers().keySet();
+        firstPolledNanos.keySet().retainAll(all);
         respondedNanos.keySet().retainAll(all);
         mismatches.keySet().retainAll(all);
         conflicts.keySet().retainAll(all);
         abstaining.retainAll(all);
         for (NodeId peer : all) {
             if (isPolling && pollsInFlight.add(peer)) {
+                firstPolledNanos.putIfAbsent(peer, time.nanoTime());
                 var _ = request(peer, mayShare).whenComplete((reply, failure) -> pollsInFlight.remove(peer));
             }
         }
@@ -358,6 +361,15 @@ public final class LogIdentity {
     /** The time since the member last responded to this process; empty if it never did. */
     public Optional<Duration> sinceResponse(NodeId member) {
         return Optional.ofNullable(respondedNanos.get(member)).map(at -> Duration.ofNanos(time.nanoTime() - at));
+    }
+
+    /** The time for which this process has polled the member without a response; zero if it does not poll it. */
+    public Duration silence(NodeId member) {
+        Long first = firstPolledNanos.get(member);
+        if (first == null || !isPolling) {
+            return Duration.ZERO;
+        }
+        return sinceResponse(member).orElseGet(() -> Duration.ofNanos(time.nanoTime() - first));
     }
 
     /** Returns true if the member has just responded that it abstains from elections. */

@@ -114,12 +114,13 @@ final class SnapshotShipping {
             var _ = manifest.getServer().thenAccept(server -> NettySnapshotFix.acceptChunks(server, id));
             return own;
         }
+        ShippedStateMachine wrapped = wrap(id, own, files);
         // The application may request the state machine before it builds the server.
-        manifest.relyOnShippingIf(hasGate);
-        return wrap(id, own, files);
+        manifest.relyOnShippingIf(hasGate, wrapped.shipped()::leastLeased);
+        return wrapped;
     }
 
-    private StateMachine wrap(RaftGroupId id, StateMachine own, @Nullable GroupParts replicated) {
+    private ShippedStateMachine wrap(RaftGroupId id, StateMachine own, @Nullable GroupParts replicated) {
         Group group = new Group(id, own, replicated);
         groups.put(id, group);
         return group.machine;

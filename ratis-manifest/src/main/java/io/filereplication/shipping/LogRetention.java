@@ -46,6 +46,10 @@ final class LogRetention {
         this.entriesPerSnapshot = entriesPerSnapshot;
     }
 
+    long leastLeased() {
+        return leastNeeded.getAsLong();
+    }
+
     /** Starts again at the snapshot that the state machine has just loaded, as Ratis does. */
     void onLoaded() {
         taken = Indexes.snapshot(own);

@@ -238,6 +238,11 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
         return now == null ? own.getLastAppliedTermIndex() : now.retention().lastApplied();
     }
 
+    /** The smallest log index on which a member has a lease; {@link Long#MAX_VALUE} if there is none. */
+    public long leastLeased() {
+        return retention().leastLeased();
+    }
+
     LogRetention retention() {
         return opened().retention();
     }

@@ -17,16 +17,25 @@ final class FakeServer {
 
     /** A server whose group has no committed entry that waits to be applied. */
     static RaftServer idle() {
+        return of(settings(), fake(RaftServer.Division.class, ofDivision -> emptyLog()));
+    }
+
+    static RaftProperties settings() {
         RaftProperties settings = new RaftProperties();
         RaftServerConfigKeys.Snapshot.setAutoTriggerEnabled(settings, true);
         RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(settings, SNAPSHOT_ENTRIES);
         RaftServerConfigKeys.Log.setPurgePreservationLogNum(
                 settings, 0); // only a real server lets us reply to an operator
+        RaftServerConfigKeys.Log.setPurgeUptoSnapshotIndex(settings, true);
+        return settings;
+    }
+
+    static RaftServer of(RaftProperties settings, RaftServer.Division group) {
         return fake(RaftServer.class, method -> switch (method) {
             case "getId" -> RaftPeerId.valueOf("n1");
             case "getProperties" -> settings;
             case "getFactory" -> null;
-            case "getDivision" -> fake(RaftServer.Division.class, ofDivision -> emptyLog());
+            case "getDivision" -> group;
             default -> throw new UnsupportedOperationException(method);
         });
     }
@@ -38,7 +47,7 @@ final class FakeServer {
         });
     }
 
-    private static <T> T fake(Class<T> type, Function<String, Object> answers) {
+    static <T> T fake(Class<T> type, Function<String, Object> answers) {
         return type.cast(Proxy.newProxyInstance(
                 type.getClassLoader(),
                 new Class<?>[] {type},

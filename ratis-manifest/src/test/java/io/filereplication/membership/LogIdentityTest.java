@@ -10,6 +10,7 @@ import io.filereplication.status.proto.StatusProtocol.CommitProto;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
 import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Collection;
 import java.util.Deque;
@@ -117,6 +118,24 @@ final class LogIdentityTest {
         assertThat(receiveRpc()).isCompletedWithValue(Optional.empty());
         assertThat(requests).isEmpty();
         assertThat(logIdentity.problems()).isEmpty();
+    }
+
+    @Test
+    void theSilenceOfAMemberBeginsAtTheFirstPollOrAtItsLastResponse() {
+        time.advance(Duration.ofMinutes(5));
+        assertThat(logIdentity.silence(OTHER)).as("nobody has asked it").isZero();
+
+        for (int poll = 0; poll < 2; poll++) {
+            logIdentity.pollAll(false);
+            requests.remove().completeExceptionally(new IOException("down"));
+            time.advance(Duration.ofSeconds(10));
+        }
+        assertThat(logIdentity.silence(OTHER)).hasSeconds(20);
+
+        logIdentity.pollAll(false);
+        respond(history(OURS));
+        time.advance(Duration.ofSeconds(3));
+        assertThat(logIdentity.silence(OTHER)).hasSeconds(3);
     }
 
     @Test

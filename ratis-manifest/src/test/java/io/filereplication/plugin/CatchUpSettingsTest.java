@@ -106,6 +106,32 @@ class CatchUpSettingsTest {
         behind.awaitFile("missed");
     }
 
+    /** Takes more than a minute. Both the leader and the follower purge, whichever of them sends the snapshot. */
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void byDefaultASilentMemberDoesNotPreventThePurge(boolean isRatisTransferOn) throws Exception {
+        createMembers(3, (member, properties) -> {
+            Log.Appender.setInstallSnapshotEnabled(properties, isRatisTransferOn);
+            properties.unset(Log.PURGE_UPTO_SNAPSHOT_INDEX_KEY);
+        });
+        startServers();
+        members.get(2).put("deleted");
+        Member behind = leaveOneBehind();
+        try (FileChange change = members.get(0).group.files().change()) {
+            change.delete(FilePath.of("deleted")).commit();
+        }
+        purge(members.subList(0, 2));
+
+        behind.startServer(peers());
+
+        behind.awaitFile("first");
+        behind.awaitFile("missed");
+        await().atMost(TIMEOUT).until(() -> Files.notExists(behind.place.files().resolve("deleted")));
+        assertThat(behind.group.parts().stateMachine().installedSnapshotIndex()).isPositive();
+        behind.put("last");
+        members.forEach(member -> member.awaitFile("last"));
+    }
+
     @Test
     void theSnapshotMayBeLargerThanAMessage() throws Exception {
         createMembers(3, (member, properties) -> {
@@ -229,7 +255,7 @@ class CatchUpSettingsTest {
         long next = writer.division().getRaftLog().getNextIndex();
         for (Member member : running) {
             RaftLog log = member.division().getRaftLog();
-            await().atMost(TIMEOUT).until(() -> {
+            await().atMost(TIMEOUT.plusMinutes(1)).until(() -> {
                 try (FileChange change = writer.group.files().change()) {
                     change.delete(FilePath.of("x".repeat(250)));
                     change.commit();

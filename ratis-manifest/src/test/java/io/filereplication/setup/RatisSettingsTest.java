@@ -63,7 +63,7 @@ class RatisSettingsTest {
             adapted  raft.server.log.async-flush.enabled: ServerSettings switches it off
             harmless raft.server.log.queue.element-limit: a full queue only delays an append
             adapted  raft.server.log.purge.gap: PurgeGapFix ignores it for a large log
-            harmless raft.server.log.purge.upto.snapshot.index: a member catches up from the log or from a snapshot
+            adapted  raft.server.log.purge.upto.snapshot.index: if it is absent, SilentMembers purges past a member that is down
             adapted  raft.server.log.purge.preservation.log.num: if it is absent, the log reaches back to the older snapshot
             adapted  raft.server.log.segment.size.max: SegmentSizeFix limits it to 2 MiB; a larger entry still fits
             harmless raft.server.log.read.lock.enabled: we take no lock of the log
