@@ -14,7 +14,9 @@ import io.filereplication.disk.Trees;
 import io.filereplication.log.Reasons;
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
@@ -94,8 +96,8 @@ final class Tenure<E> implements AutoCloseable {
     private final Settings<E> settings;
     private final FileEntry token;
     private final E engine;
-    /** The files that this engine has got or has published. */
-    private final Map<FilePath, FileEntry> known = new HashMap<>();
+    /** The immutable files that this engine has got or has published, by their names in the checkpoint. */
+    private final Map<String, FileEntry> known = new HashMap<>();
 
     /** Checks out the last checkpoint, and opens the engine. {@code token} must be committed. */
     Tenure(Settings<E> settings, FileEntry token, FollowedViews views) throws Exception {
@@ -126,12 +128,12 @@ final class Tenure<E> implements AutoCloseable {
                 if (settings.engine().isImmutable(name)) {
                     Files.createLink(
                             target, lease.directory().resolve(file.path().value()));
+                    known.put(name, file);
                 } else {
                     try (InputStream verified = settings.files().open(file).newInputStream()) {
                         Files.copy(verified, target);
                     }
                 }
-                known.put(file.path(), file);
             }
         }
     }
@@ -146,44 +148,46 @@ final class Tenure<E> implements AutoCloseable {
 
     /** Lets the engine make a checkpoint, and adds its difference from the registered files to {@code change}. */
     void addCheckpoint(FileChange change) throws Exception {
-        Path checkpoint =
-                settings.engine().checkpoint(engine, settings.scratch()).toRealPath();
-        Map<FilePath, Path> sources = new HashMap<>();
-        String separator = checkpoint.getFileSystem().getSeparator();
-        Trees.walk(
-                checkpoint,
-                source -> {
-                    String name = checkpoint.relativize(source).toString().replace(separator, "/");
-                    sources.put(FilePath.of(settings.prefix() + name), source);
-                },
-                _ -> {});
+        Map<String, Path> sources = new HashMap<>();
+        collect(settings.engine().checkpoint(engine, settings.scratch()), "", sources);
         known.keySet().retainAll(sources.keySet());
         for (FileEntry registered : settings.registered()) {
-            Path source = sources.get(registered.path());
-            if (source == null) {
+            String name = settings.nameOf(registered.path());
+            FileEntry own = known.get(name);
+            if (!sources.containsKey(name)) {
                 change.delete(registered.path());
-            } else if (isUnchanged(registered, source)) {
-                sources.remove(registered.path());
+            } else if (own != null && own.hasContentOf(registered)) { // unless another program has replaced it
+                sources.remove(name);
             }
         }
-        for (Map.Entry<FilePath, Path> source : sources.entrySet()) {
-            change.put(source.getKey(), source.getValue());
+        for (Map.Entry<String, Path> source : sources.entrySet()) {
+            change.put(FilePath.of(settings.prefix() + source.getKey()), source.getValue());
         }
         Trees.delete(settings.scratch());
     }
 
-    /** Another program may have replaced the registered file, and an engine may have used a name again. */
-    private boolean isUnchanged(FileEntry registered, Path source) throws IOException {
-        FileEntry own = known.get(registered.path());
-        return own != null
-                && own.hasContentOf(registered)
-                && settings.engine().isImmutable(settings.nameOf(own.path()))
-                && Files.size(source) == own.sizeBytes();
+    /** Needs no stat for a known file, because a checkpoint for each small write may have thousands of them. */
+    private void collect(Path directory, String above, Map<String, Path> sources) throws IOException {
+        try (DirectoryStream<Path> children = Files.newDirectoryStream(directory)) {
+            for (Path child : children) {
+                String name = above + child.getFileName();
+                if (!known.containsKey(name) && Files.isDirectory(child, LinkOption.NOFOLLOW_LINKS)) {
+                    collect(child, name + "/", sources);
+                } else {
+                    sources.put(name, child);
+                }
+            }
+        }
     }
 
     /** Commits {@code change}, which may be empty, unless the token has been replaced. */
     void commit(FileChange change) throws IOException, StorageException, InterruptedException {
-        change.expect(settings.token(), token).commit().forEach(file -> known.put(file.path(), file));
+        for (FileEntry file : change.expect(settings.token(), token).commit()) {
+            String name = settings.nameOf(file.path());
+            if (settings.engine().isImmutable(name)) {
+                known.put(name, file);
+            }
+        }
     }
 
     @Override

@@ -218,16 +218,6 @@ class OneWriterTest {
     }
 
     @Test
-    void anImmutableFileThatHasGrownIsPublishedAgain() throws Exception {
-        OneWriter<Journal> a = start("a");
-        add(a, "1");
-
-        a.write(journal -> Files.writeString(journal.directory.resolve("1.sst"), "longer"));
-
-        assertThat(published(a)).containsExactly("longer");
-    }
-
-    @Test
     void writesThatWaitShareTheNextCheckpoint() throws Throwable {
         OneWriter<Journal> a = start("a");
         Gate gate = holdCheckpoint(a);
