@@ -19,6 +19,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
 import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
@@ -38,7 +39,8 @@ public final class Benchmark {
     private static final int CLIENTS = 32;
     private static final Duration WARM_UP = Duration.ofSeconds(30);
     private static final Duration LOAD = Duration.ofSeconds(20);
-    private static final int LATENCY_SAMPLES = 200;
+    private static final int TRANSACTIONS_PER_RUN = 100;
+    private static final int PUTS_PER_RUN = 15;
     private static final List<Integer> DQLITE_WORKERS = List.of(1, 4, CLIENTS);
     private static final int DQLITE_SECONDS = 5;
 
@@ -64,14 +66,12 @@ public final class Benchmark {
         System.out.printf(
                 "%d clients: %.0f transactions a second, with %.0f new bases; the longest took %.1f s%n",
                 CLIENTS, load[0], load[1], load[2]);
-        double[] wire = measure("wire");
+        double[] one = measure("one-client");
         System.out.printf(
                 "bytes on the wire: median %.1f kB, mean %.0f kB with a base of %.0f MB%n",
-                wire[0] / 1e3, wire[1] / 1e3, wire[2] / 1e6);
-        double[] latency = measure("latency");
+                one[0] / 1e3, one[1] / 1e3, one[2] / 1e6);
         System.out.printf(
-                "median latency: %.1f ms, %.2f times the %.1f ms of a put of 4 KiB%n",
-                latency[0], latency[0] / latency[1], latency[1]);
+                "median latency: %.1f ms, %.2f times the %.1f ms of a put of 4 KiB%n", one[3], one[3] / one[4], one[4]);
 
         Member writer = writerAmong(cluster.members);
         long killed = System.nanoTime();
@@ -166,8 +166,7 @@ public final class Benchmark {
             add("load", this::load);
             add("warm-up", () -> clients(WARM_UP));
             add("clients", () -> clients(LOAD));
-            add("wire", this::wire);
-            add("latency", this::latency);
+            add("one-client", this::oneClient);
         }
 
         public static void main(String[] args) {
@@ -209,35 +208,36 @@ public final class Benchmark {
             return millis.size() / seconds + " " + (bases.size() - 1) + " " + Collections.max(millis) / 1e3;
         }
 
-        /** Any {@code MAX_LOGS + 1} small transactions in a row publish one base. */
-        private String wire() throws Exception {
+        /**
+         * Any {@code MAX_LOGS + 1} small transactions in a row publish one base. The puts take turns with them in runs,
+         * so that the work that follows a transaction rarely delays a put.
+         */
+        private String oneClient() throws Exception {
             List<Double> bytes = new ArrayList<>();
-            long start = loopbackBytes();
-            long last = start;
-            for (int i = 0; i <= SqliteEngine.MAX_LOGS; i++) {
-                transaction();
-                long now = loopbackBytes();
-                bytes.add((double) (now - last));
-                last = now;
-            }
-            server.node.files().awaitCopies(base(), 3, Duration.ofMinutes(1)).get();
-            return median(bytes) + " " + (loopbackBytes() - start) / bytes.size() + " " + base().sizeBytes();
-        }
-
-        /** Takes turns in runs of twenty, so that the work that follows a transaction rarely delays a put. */
-        private String latency() throws Exception {
             List<Double> transactions = new ArrayList<>();
             List<Double> puts = new ArrayList<>();
-            for (int i = 0; i < 2 * LATENCY_SAMPLES; i++) {
-                if (i / 20 % 2 == 0) {
-                    transactions.add(millisOf(this::transaction));
-                } else {
-                    FilePath path = FilePath.of("puts/" + i);
-                    var content = Channels.newChannel(new ByteArrayInputStream(random(4096)));
-                    puts.add(millisOf(() -> server.node.files().put(path, content, Attributes.NONE)));
+            long totalBytes = 0;
+            long runStart = loopbackBytes();
+            for (int i = 0; i <= SqliteEngine.MAX_LOGS; i++) {
+                long before = loopbackBytes();
+                transactions.add(millisOf(this::transaction));
+                bytes.add((double) (loopbackBytes() - before));
+                if (i % TRANSACTIONS_PER_RUN == 0) {
+                    server.node.files().awaitCopies(base(), 3, Duration.ofMinutes(1)).get();
+                    totalBytes += loopbackBytes() - runStart;
+                    for (int put = 0; put < PUTS_PER_RUN; put++) {
+                        puts.add(millisOf(this::put));
+                    }
+                    runStart = loopbackBytes();
                 }
             }
-            return median(transactions) + " " + median(puts);
+            return "%s %s %s %s %s"
+                    .formatted(median(bytes), totalBytes / bytes.size(), base().sizeBytes(), median(transactions), median(puts));
+        }
+
+        private FileEntry put() throws Exception {
+            var content = Channels.newChannel(new ByteArrayInputStream(random(4096)));
+            return server.node.files().put(FilePath.of("puts/" + UUID.randomUUID()), content, Attributes.NONE);
         }
 
         private int transaction() throws Exception {
