@@ -223,7 +223,10 @@ public final class Benchmark {
                 transactions.add(millisOf(this::transaction));
                 bytes.add((double) (loopbackBytes() - before));
                 if (i % TRANSACTIONS_PER_RUN == 0) {
-                    server.node.files().awaitCopies(base(), 3, Duration.ofMinutes(1)).get();
+                    server.node
+                            .files()
+                            .awaitCopies(base(), 3, Duration.ofMinutes(1))
+                            .get();
                     totalBytes += loopbackBytes() - runStart;
                     for (int put = 0; put < PUTS_PER_RUN; put++) {
                         puts.add(millisOf(this::put));
@@ -232,7 +235,12 @@ public final class Benchmark {
                 }
             }
             return "%s %s %s %s %s"
-                    .formatted(median(bytes), totalBytes / bytes.size(), base().sizeBytes(), median(transactions), median(puts));
+                    .formatted(
+                            median(bytes),
+                            totalBytes / bytes.size(),
+                            base().sizeBytes(),
+                            median(transactions),
+                            median(puts));
         }
 
         private FileEntry put() throws Exception {
