@@ -19,9 +19,11 @@ import java.time.InstantSource;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
@@ -39,10 +41,10 @@ import org.slf4j.LoggerFactory;
  * Records each change that this node applies, with its time and the entries that it removes. A change of attributes
  * removes the entry with the old ones.
  *
- * <p>The apply thread queues the changes, and a worker appends them to {@link RecordFiles}. They are fsynced only
- * before a snapshot, because a start replays the log after the snapshot, and so fills in the records that a crash has
- * lost. If changes are missing for good, as after an installed snapshot, all records are deleted. New ones begin when
- * the node is current.
+ * <p>The apply thread queues the changes, and a worker appends them to {@link RecordFiles} once a second. They are
+ * fsynced only before a snapshot, because a start replays the log after the snapshot, and so fills in the records that
+ * a crash has lost. If changes are missing for good, as after an installed snapshot, all records are deleted. New ones
+ * begin when the node is current.
  *
  * <p>Thread-safe. The apply thread takes only the monitor, which is never held across I/O.
  */
@@ -54,7 +56,11 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
     /** If the clock drifts this far from the monotonic one, it has been set, or the machine was suspended. */
     private static final long MIN_STEP_MILLIS = 1_000;
 
-    private static final Duration WRITE_DELAY = Duration.ofMillis(50);
+    /** The changes of this time share a block, whose header is nearly three times as large as the record of a put. */
+    private static final Duration WRITE_DELAY = Duration.ofSeconds(1);
+    /** For a full block, and for what no replay repeats: the beginning and the end of the records, and a clock step. */
+    private static final Duration URGENT_WRITE_DELAY = Duration.ofMillis(50);
+
     private static final int POLLS_PER_EXPIRY = 60;
     private static final int BLOCK_RECORDS = 10_000;
     /** Bounds the heap while the disk is full or hangs. */
@@ -89,7 +95,8 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
     // Guarded by this object.
     private final Deque<Queued> queue = new ArrayDeque<>();
     private long queuedRecords;
-    private boolean isWriteDue;
+    /** The delays whose timers are running. */
+    private final Set<Duration> dueWrites = new HashSet<>();
     /** This process records the changes after this position. Null while it records nothing. */
     private @Nullable Position start;
 
@@ -264,7 +271,8 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
         if (queuedRecords > MAX_QUEUED) {
             stop();
         }
-        writeSoon();
+        boolean isUrgent = queuedRecords >= BLOCK_RECORDS || change.index == AppliedChange.CLOCK_STEP;
+        writeAfter(isUrgent ? URGENT_WRITE_DELAY : WRITE_DELAY);
     }
 
     /** Gives up all records. */
@@ -273,7 +281,7 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
             start = null;
             queue.clear();
             queuedRecords = 0;
-            writeSoon();
+            writeAfter(URGENT_WRITE_DELAY);
         }
     }
 
@@ -340,7 +348,7 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
             promptUntilMillis = Long.MIN_VALUE;
         }
         if (++polls % POLLS_PER_EXPIRY == 0 || !queue.isEmpty()) {
-            writeSoon();
+            writeAfter(WRITE_DELAY);
         }
         return isAfterGap;
     }
@@ -356,16 +364,20 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
         }
         if (start == null && mayRecord && history != null) {
             start = new Position(history, index, currentMillis, now);
-            writeSoon();
+            writeAfter(URGENT_WRITE_DELAY);
         }
     }
 
     // Writing.
 
-    private void writeSoon() {
-        if (!isWriteDue) {
-            isWriteDue = true;
-            worker.executeAfter(WRITE_DELAY, () -> write(false));
+    private void writeAfter(Duration delay) {
+        if (dueWrites.add(delay)) {
+            worker.executeAfter(delay, () -> {
+                synchronized (this) {
+                    dueWrites.remove(delay);
+                }
+                write(false);
+            });
         }
     }
 
@@ -415,7 +427,6 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
     }
 
     private synchronized @Nullable Position beginWrite() {
-        isWriteDue = false;
         if (!isEnabled.getAsBoolean()) {
             stop();
         }
@@ -442,7 +453,7 @@ public final class RemovalRecords implements ManifestListener, AutoCloseable {
             boolean isApplying = next.index > applied;
             if (isApplying || (next.index > index && records >= BLOCK_RECORDS)) {
                 if (isApplying) {
-                    writeSoon();
+                    writeAfter(WRITE_DELAY);
                 }
                 index = Math.max(index, Math.min(applied, next.index - 1));
                 return new Batch(changes, new Position(end.history(), index, next.earliestMillis, millis), !isApplying);

@@ -234,10 +234,15 @@ class RemovalRecordsTest {
                     records.poll(manifest.appliedIndex(), silence, silence.toMillis() <= 1_000, this::barrier);
                 }
                 if (isUp) {
-                    scheduler.fireTimers();
-                    scheduler.runReady();
+                    scheduler.runAll();
                 }
             }
+        }
+
+        /** Runs the next write before it is due. */
+        void writeBlock() {
+            scheduler.fireTimers();
+            scheduler.runReady();
         }
 
         /** Returns a time between two changes. */
@@ -321,7 +326,7 @@ class RemovalRecordsTest {
 
         History(long seed) {
             random = new Random(seed);
-            world.pass(100);
+            world.pass(1_100);
         }
 
         void step() throws Exception {
@@ -377,7 +382,7 @@ class RemovalRecordsTest {
                                 .noneMatch(old -> old.contentLsn().equals(now.contentLsn())
                                         && old.attributes().equals(now.attributes())));
                 long at = world.trueMillis;
-                world.pass(100);
+                world.pass(1_100);
                 writtenAt = hasChanged ? at : writtenAt;
             }
         }
@@ -507,7 +512,7 @@ class RemovalRecordsTest {
         Instant time = world.moment();
         world.put("a", "1");
         world.put("a", "2");
-        world.pass(100);
+        world.pass(1_100);
         FileEntry moved = Objects.requireNonNull(world.leader.get(FilePath.of("a")));
         world.commit(List.of(world.change(List.of("a"), History.again(moved, FilePath.of("b")))), 0);
         world.crash(world.disk.kill());
@@ -574,10 +579,10 @@ class RemovalRecordsTest {
     @Test
     void onlyARenewalWithOtherAttributesIsRecorded() throws Exception {
         world.put("a", "1", "v1");
-        world.pass(100);
+        world.pass(1_100);
         long bytes = world.storedBytes();
         world.put("a", "1", "v1");
-        world.pass(100);
+        world.pass(1_100);
         assertThat(world.storedBytes()).isEqualTo(bytes);
 
         world.put("a", "1", "v2");
@@ -612,7 +617,7 @@ class RemovalRecordsTest {
     void aFullDiskDelaysTheRecordsAndLosesThemOnlyBehindASnapshot() throws Exception {
         world.put("a", "1");
         Instant time = world.moment();
-        world.pass(100);
+        world.pass(1_100);
         world.disk.failWhen(StorageException.Kind.NO_ROOM, step -> step.startsWith("write"));
         world.put("a", "2");
         world.pass(2_000);
@@ -734,7 +739,7 @@ class RemovalRecordsTest {
                     .mapToObj(file -> world.putOf("directory/file-" + file, text))
                     .toArray(Change.Put[]::new);
             world.commit(List.of(world.change(List.of(), puts)), 0);
-            world.pass(100);
+            world.pass(1_100);
         }
 
         assertThat(world.storedBytes()).isBetween(800_000L, 1L << 20);
@@ -742,12 +747,84 @@ class RemovalRecordsTest {
         assertThat(world.doubt(late)).isEmpty();
     }
 
+    /** Half an hour stands for a day, in a trash that is as much smaller. The snapshots must not add a second timer. */
+    @Test
+    void aDayOfTwentyPutsASecondFitsOnAVolumeOfTenGiB() throws Exception {
+        Duration time = Duration.ofMinutes(30);
+        long trashBytes = (10L << 30) / 10 / Duration.ofDays(1).dividedBy(time);
+        world.stop();
+        world.limits = new RemovalRecords.Limits(time, trashBytes);
+        world.start();
+        Instant first = world.moment();
+        int puts = (int) time.toSeconds() * 20;
+        for (int put = 0; put < puts; put++) {
+            world.put("file-" + put, "1");
+            world.pass(49);
+            if (put < 200 && put % 7 == 0) {
+                world.takeSnapshot();
+            }
+        }
+        world.stop();
+
+        RecordFiles stored = new RecordFiles(world.disk, time, trashBytes);
+        var _ = stored.load();
+        List<AppliedChange> changes = new ArrayList<>();
+        try (RecordFiles.Reading reading = stored.read()) {
+            var _ = reading.forEach(changes::add);
+        }
+        assertThat(changes.size()).isEqualTo(puts);
+        world.start();
+        assertThat(world.doubt(first)).isEmpty();
+    }
+
+    @Test
+    void aKillBeforeTheFirstSecondIsOverKeepsTheBeginningOfTheRecords() throws Exception {
+        world.put("a", "1");
+        world.put("a", "2");
+        world.pass(100);
+        world.crash(world.disk.kill());
+        world.start();
+
+        assertThat(world.removals()).containsExactly("a REPLACED");
+    }
+
+    /** No replay repeats a step. */
+    @Test
+    void aKillSoonAfterAStepOfTheClockKeepsTheStep() throws Exception {
+        world.pass(2_100);
+        Instant skipped = world.clock().plusSeconds(30);
+        world.clockOffset += 60_000;
+        world.put("a", "1");
+        world.pass(100);
+        world.crash(world.disk.kill());
+        world.start();
+
+        assertThat(world.doubt(skipped)).get().asString().contains("clock has stepped");
+    }
+
+    /** The queue has a limit, which a mass delete could pass within a second. */
+    @Test
+    void aFullBlockDoesNotWaitForTheNextSecond() throws Exception {
+        List<String> paths = IntStream.range(0, Change.MAX_OPERATIONS)
+                .mapToObj(file -> "file-" + file)
+                .toList();
+        Change.Put[] puts = paths.stream().map(path -> world.putOf(path, "1")).toArray(Change.Put[]::new);
+        world.commit(List.of(world.change(List.of(), puts)), 0);
+        world.pass(2_100);
+        long before = world.storedBytes();
+
+        world.commit(List.of(world.change(paths)), 0);
+        world.pass(100);
+
+        assertThat(world.storedBytes()).isGreaterThan(before);
+    }
+
     @Test
     void damagedRecordsFailOneReadAndBeginAgain() throws Exception {
         world.put("a", "1");
         Instant time = world.moment();
         world.put("a", "2");
-        world.pass(100);
+        world.pass(1_100);
         world.disk.rot(Names.REMOVALS + "/1", 120);
 
         assertThatThrownBy(world::removals).hasMessageContaining("damaged");
@@ -779,7 +856,7 @@ class RemovalRecordsTest {
         world.start();
         Instant upgraded = world.moment();
         world.put("a", "2", "v2");
-        world.pass(100);
+        world.pass(1_100);
 
         Map<FilePath, FileEntry> found = new HashMap<>();
         assertThat(world.asOf(old, null, found)).isEmpty();
@@ -793,8 +870,11 @@ class RemovalRecordsTest {
     @Test
     void theStoredFormatStays() {
         world.put("a", "1", "v1");
+        world.writeBlock();
         world.put("a", "1", "v2");
+        world.writeBlock();
         world.put("a", "2");
+        world.writeBlock();
         world.stop();
 
         assertThat(HexFormat.of().formatHex(world.disk.bytes(Names.REMOVALS + "/1")))
