@@ -25,6 +25,11 @@ import org.jspecify.annotations.Nullable;
  * until this node and a quorum of the voters hold the bytes durably, and then registers the change. {@link #close}
  * drops a change that was not committed.
  *
+ * <p>A change has at most 10,000 puts and deletes, and their paths and attributes must fit into one log entry of 4 MB.
+ * A call that would pass a limit throws {@link IllegalArgumentException} and has no effect, so you can commit the
+ * change and continue with a new one. The attributes of {@linkplain #expect fences}, and those that a file keeps or
+ * gets for S3, count only at the commit, which throws the same exception before it waits for any member.
+ *
  * <p>Attributes that begin with {@code s3.} belong to the S3 endpoint. A put of the registered content keeps them. A
  * put of other content drops {@code s3.etag} if it has the value of the replaced file. In a group that S3 clients use,
  * a moved or restored file also gets {@code s3.time}, so that its Last-Modified does not go back.

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.Attributes;
-import io.filereplication.ChangeRefusedException;
 import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
@@ -495,10 +494,9 @@ class ServerSettingsIT {
                             for (int i = 0; i < 5_000; i++) {
                                 change.delete(FilePath.of(i + "/" + "x".repeat(250)));
                             }
-                            change.commit();
                         }
                     })
-                    .isInstanceOf(ChangeRefusedException.class)
+                    .isInstanceOf(IllegalArgumentException.class)
                     .hasMessageContaining("split it");
 
             assertFilesWork(cluster, "after-");

@@ -691,12 +691,8 @@ public class InMemoryFileReplication implements FileReplication {
         return entries;
     }
 
-    private Outcome applyToManifest(Change change) throws ChangeRefusedException {
-        LogEntries.Encoded encoded = LogEntries.encode(change.inRound(manifest.round()));
-        if (encoded.bytes() > WriterSettings.defaults().maxEntryBytes()) {
-            throw Writer.tooLarge(encoded, WriterSettings.defaults());
-        }
-        write(List.of(encoded), 0);
+    private Outcome applyToManifest(Change change) {
+        write(List.of(LogEntries.encode(change.inRound(manifest.round()))), 0);
         return Objects.requireNonNull(manifest.session(SELF)).outcome(0);
     }
 
@@ -754,6 +750,10 @@ public class InMemoryFileReplication implements FileReplication {
         /** The entries that the paths of this change had directly before its commit. */
         private List<FileEntry> before = List.of();
 
+        InMemoryChange() {
+            super(WriterSettings.defaults());
+        }
+
         private FileChange add(FilePath path, Content content, Instant createdAt, Attributes attributes) {
             recordPut(path, content.digests().whole(), content.bytes().size(), createdAt, attributes);
             puts.put(path, content);
@@ -763,7 +763,7 @@ public class InMemoryFileReplication implements FileReplication {
         @Override
         public FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException {
             try (ReadableByteChannel channel = PutSource.open(source)) {
-                requireNew(path);
+                requireNew(path, attributes);
                 return add(path, Content.read(PutSource.of(source, channel)), clock.instant(), attributes);
             }
         }
@@ -771,7 +771,7 @@ public class InMemoryFileReplication implements FileReplication {
         @Override
         public FileChange put(FilePath path, ReadableByteChannel source, Attributes attributes)
                 throws IOException, StorageException {
-            requireNew(path);
+            requireNew(path, attributes);
             return add(path, Content.read(PutSource.of(path, source)), clock.instant(), attributes);
         }
 
@@ -800,7 +800,7 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public FileChange register(FilePath path, Attributes attributes) throws StorageException {
-            requireNew(path);
+            requireNew(path, attributes);
             FileEntry registered = get(path);
             Content content = registered == null ? null : find(registered);
             if (content == null) {
@@ -813,7 +813,7 @@ public class InMemoryFileReplication implements FileReplication {
         @Override
         public FileChange restore(DeletedFile file) throws StorageException {
             FileEntry entry = file.entry();
-            requireNew(entry.path());
+            requireNew(entry.path(), entry.attributes());
             Earlier earlier;
             synchronized (InMemoryFileReplication.this) {
                 earlier = deleted.get(Key.of(entry));
@@ -826,7 +826,7 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public FileChange restore(FileEntry entry, ReadableByteChannel copy) throws IOException, StorageException {
-            requireNew(entry.path());
+            requireNew(entry.path(), entry.attributes());
             Content content = Content.read(new PutSource(copy, entry.sizeBytes(), copied -> {}));
             if (!content.digests().whole().equals(entry.sha256())) {
                 throw otherContent(entry, content.digests().whole());
@@ -842,7 +842,7 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public FileChange copy(FileEntry source, FilePath target, Attributes attributes) throws IOException {
-            requireNew(target);
+            requireNew(target, attributes);
             puts.put(target, contentOf(source));
             recordCopy(source, target, clock.instant(), attributes);
             return this;
@@ -850,8 +850,7 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public FileChange move(FileEntry source, FilePath target) throws IOException {
-            requireNew(target);
-            requireMovable(source);
+            requireMovable(source, target);
             puts.put(target, contentOf(source));
             recordMove(source, target);
             return this;
@@ -860,7 +859,7 @@ public class InMemoryFileReplication implements FileReplication {
         @Override
         public FileChange concatenate(FilePath target, List<FileEntry> parts, Attributes attributes)
                 throws IOException {
-            requireParts(target, parts);
+            requireParts(target, parts, attributes);
             ByteString bytes = ByteString.EMPTY;
             for (FileEntry part : parts) {
                 bytes = bytes.concat(contentOf(part).bytes());

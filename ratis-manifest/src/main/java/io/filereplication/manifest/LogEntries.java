@@ -16,6 +16,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.UUID;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.com.google.protobuf.CodedOutputStream;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.apache.ratis.thirdparty.com.google.protobuf.Message;
 import org.jspecify.annotations.Nullable;
@@ -147,15 +148,31 @@ public final class LogEntries {
     public static Encoded encode(Change change) {
         ChangeProto.Builder message =
                 ChangeProto.newBuilder().setRound(change.round()).setApplication(change.application());
-        for (Change.Delete delete : change.deletes()) {
-            DeleteProto.Builder each = DeleteProto.newBuilder().setPath(ManifestCodec.bytes(delete.path()));
-            Change.Expected expected = delete.expected();
-            message.addDeletes(expected == null ? each : each.setExpected(message(expected)));
-        }
+        change.deletes().forEach(delete -> message.addDeletes(message(delete)));
         change.puts().forEach(put -> message.addPuts(message(put)));
         change.fences().forEach(fence -> message.addPuts(message(fence)));
         int format = change.puts().stream().anyMatch(Change.Put::renews) ? RENEWAL_FORMAT : FIRST_FORMAT;
         return new Encoded(message.build(), format);
+    }
+
+    /** The number of bytes that {@code put} adds to an encoded change. */
+    @Internal
+    public static int bytes(Change.Put put) {
+        return CodedOutputStream.computeMessageSize(
+                ChangeProto.PUTS_FIELD_NUMBER, message(put).build());
+    }
+
+    /** The number of bytes that {@code delete} adds to an encoded change. */
+    @Internal
+    public static int bytes(Change.Delete delete) {
+        return CodedOutputStream.computeMessageSize(
+                ChangeProto.DELETES_FIELD_NUMBER, message(delete).build());
+    }
+
+    private static DeleteProto.Builder message(Change.Delete delete) {
+        DeleteProto.Builder message = DeleteProto.newBuilder().setPath(ManifestCodec.bytes(delete.path()));
+        Change.Expected expected = delete.expected();
+        return expected == null ? message : message.setExpected(message(expected));
     }
 
     private static PutProto.Builder message(Change.Put put) {

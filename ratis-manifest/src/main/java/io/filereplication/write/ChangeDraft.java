@@ -9,6 +9,7 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.log.MemoryShortages;
 import io.filereplication.manifest.Change;
+import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Outcome;
 import java.io.IOException;
@@ -31,7 +32,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The operations of a {@link FileChange} before its commit, with the rules that a real node and the fake share. A
- * subclass has the bytes. Not thread-safe.
+ * subclass has the bytes. Each call checks the limits before it copies or records anything, so that a change that is
+ * full can still be committed. Not thread-safe.
  */
 public abstract class ChangeDraft implements FileChange {
     /** Marks a change that is valid in every round, because it puts no file. Real rounds begin with 1. */
@@ -40,6 +42,12 @@ public abstract class ChangeDraft implements FileChange {
     /** An error message names at most this many conflicts. */
     private static final int NAMED_CONFLICTS = 10;
 
+    /** Stands for a file that is not copied yet. Its time takes as many bytes in the log as a present one. */
+    private static final Put UNCOPIED = new Put(Sha256.OF_EMPTY, 0, Instant.ofEpochMilli(1L << 40), Attributes.NONE);
+    /** The real size, time and condition add at most this many bytes to {@link #UNCOPIED}. */
+    private static final int MAX_UNKNOWN_BYTES = 40;
+
+    private final ChangeSize size;
     private final Map<FilePath, Put> puts = new LinkedHashMap<>();
     private final Set<FilePath> deletes = new LinkedHashSet<>();
     /** The sources of moves. Each is deleted, unless the change gives its path another file. */
@@ -67,10 +75,23 @@ public abstract class ChangeDraft implements FileChange {
     /** True after a commit or a close. */
     private boolean ended;
 
-    private record Put(Sha256 sha256, long sizeBytes, Instant createdAt, Attributes attributes) {}
+    private record Put(Sha256 sha256, long sizeBytes, Instant createdAt, Attributes attributes) {
+        Put with(Attributes other) {
+            return new Put(sha256, sizeBytes, createdAt, Objects.requireNonNull(other, "attributes"));
+        }
+    }
+
+    protected ChangeDraft(WriterSettings settings) {
+        this.size = new ChangeSize(settings.maxEntryBytes());
+    }
 
     /** Throws unless the change can still put {@code path}. Call this before the bytes are copied. */
-    protected void requireNew(FilePath path) {
+    protected void requireNew(FilePath path, Attributes attributes) {
+        requireUnwritten(path);
+        size.requireSpace(Map.of(path, maxPutBytes(path, attributes)));
+    }
+
+    private void requireUnwritten(FilePath path) {
         Objects.requireNonNull(path, "path");
         requireOpen();
         if (puts.containsKey(path) || deletes.contains(path)) {
@@ -78,16 +99,22 @@ public abstract class ChangeDraft implements FileChange {
         }
     }
 
-    /** Throws unless the change can still move {@code source}. */
-    protected void requireMovable(FileEntry source) {
-        if (moved.contains(source.path()) || deletes.contains(source.path())) {
-            throw twice(source.path());
+    /** Throws unless the change can still move {@code source} to {@code target}. */
+    protected void requireMovable(FileEntry source, FilePath target) {
+        FilePath from = source.path();
+        if (moved.contains(from) || deletes.contains(from)) {
+            throw twice(from);
         }
+        requireUnwritten(target);
+        Map<FilePath, Integer> both = new HashMap<>();
+        both.put(from, bytes(from, puts.get(from), Change.Expected.version(source.lsn())));
+        both.put(target, maxPutBytes(target, source.attributes()));
+        size.requireSpace(both);
     }
 
     /** Throws unless the change can still put {@code target} from these parts. */
-    protected void requireParts(FilePath target, List<FileEntry> parts) {
-        requireNew(target);
+    protected void requireParts(FilePath target, List<FileEntry> parts, Attributes attributes) {
+        requireNew(target, attributes);
         if (parts.size() > FileChange.MAX_PARTS) {
             throw new IllegalArgumentException(target + " has " + parts.size() + " parts, but at most "
                     + FileChange.MAX_PARTS + " are allowed: use larger parts");
@@ -104,11 +131,41 @@ public abstract class ChangeDraft implements FileChange {
         }
     }
 
+    /**
+     * Counts a later operation against the limits, so that a change that is too large fails before its first file.
+     *
+     * @param attributes those of a put; null for a delete or a condition
+     */
+    public void announce(FilePath path, @Nullable Attributes attributes) {
+        int bytes = bytes(path, attributes == null ? null : UNCOPIED.with(attributes), null);
+        size.requireSpace(Map.of(path, bytes));
+        size.set(path, bytes);
+    }
+
+    /** Counts the operation that {@code path} has now. */
+    private void count(FilePath path) {
+        // The source of a move is expected too.
+        boolean isNamed = puts.containsKey(path) || deletes.contains(path) || expected.containsKey(path);
+        size.set(path, isNamed ? bytes(path, puts.get(path), condition(path)) : 0);
+    }
+
+    private int maxPutBytes(FilePath path, Attributes attributes) {
+        return bytes(path, UNCOPIED.with(attributes), null) + MAX_UNKNOWN_BYTES;
+    }
+
+    /** A path without a put counts as a delete, because a fence can still become one. */
+    private int bytes(FilePath path, @Nullable Put put, Change.@Nullable Expected condition) {
+        return put == null
+                ? LogEntries.bytes(new Change.Delete(path, condition))
+                : LogEntries.bytes(toPut(path, put, condition));
+    }
+
     @Override
     public NewFile create(FilePath path, long sizeBytes) throws StorageException {
-        requireNew(path);
+        requireNew(path, Attributes.NONE);
         CreatedFile file = new CreatedFile(path, sizeBytes, beginFile(path, sizeBytes));
         unfinished.add(file);
+        announce(path, Attributes.NONE);
         return file;
     }
 
@@ -156,13 +213,13 @@ public abstract class ChangeDraft implements FileChange {
 
         @Override
         public Sha256 finish(Attributes attributes) throws StorageException {
-            requireNew(path);
+            requireNew(path, attributes);
             NewFile file = stored();
             if (receivedBytes < announcedBytes) {
                 close();
                 throw wrongSize();
             }
-            Sha256 digest = file.finish(Objects.requireNonNull(attributes, "attributes"));
+            Sha256 digest = file.finish(attributes);
             close();
             return digest;
         }
@@ -180,12 +237,14 @@ public abstract class ChangeDraft implements FileChange {
                 stored.close();
                 stored = null;
                 unfinished.remove(this);
+                count(path);
             }
         }
     }
 
     protected void recordPut(FilePath path, Sha256 sha256, long sizeBytes, Instant createdAt, Attributes attributes) {
         puts.put(path, new Put(sha256, sizeBytes, createdAt, Objects.requireNonNull(attributes, "attributes")));
+        count(path);
     }
 
     protected void recordCopy(FileEntry source, FilePath target, Instant createdAt, Attributes attributes) {
@@ -221,6 +280,7 @@ public abstract class ChangeDraft implements FileChange {
     /** Lets the file at {@code path} keep its age if this change puts the same bytes there. */
     public void skipRenewal(FilePath path) {
         unrenewed.add(path);
+        count(path);
     }
 
     /** Renews a target with the same bytes, which would otherwise stay older than the moved file. */
@@ -241,29 +301,37 @@ public abstract class ChangeDraft implements FileChange {
             throw new IllegalArgumentException("The change does not put " + path
                     + ": to change the attributes of a registered file, copy the file onto itself");
         }
+        size.requireSpace(Map.of(path, bytes(path, put.with(attributes), condition(path))));
         recordPut(path, put.sha256(), put.sizeBytes(), put.createdAt(), attributes);
         return this;
     }
 
     @Override
     public FileChange delete(FilePath path) {
-        requireNew(path);
+        requireUnwritten(path);
         if (moved.contains(path)) {
             throw twice(path);
         }
+        size.requireSpace(Map.of(path, bytes(path, null, condition(path))));
         deletes.add(path);
+        count(path);
         return this;
     }
 
     @Override
     public FileChange expect(FilePath path, @Nullable FileEntry present) {
-        expected.put(Objects.requireNonNull(path, "path"), Optional.ofNullable(present));
+        Change.Expected condition = new Change.Expected(present == null ? null : present.lsn());
+        size.requireSpace(Map.of(Objects.requireNonNull(path, "path"), bytes(path, puts.get(path), condition)));
+        expected.put(path, Optional.ofNullable(present));
+        count(path);
         return this;
     }
 
     @Override
     public FileChange attach(byte[] bytes) {
-        application = ByteString.copyFrom(bytes);
+        ByteString copy = ByteString.copyFrom(bytes);
+        size.attach(copy);
+        application = copy;
         return this;
     }
 
@@ -323,6 +391,7 @@ public abstract class ChangeDraft implements FileChange {
                         .toList(),
                 fences,
                 application);
+        size.requireFits(change);
         ended = true;
         return change;
     }
@@ -335,13 +404,17 @@ public abstract class ChangeDraft implements FileChange {
         } else if (isServed) {
             attributes = S3Files.dated(path, put.createdAt(), attributes, present, older.contains(path) ? now : null);
         }
+        return toPut(path, put.with(attributes), condition(path));
+    }
+
+    private Change.Put toPut(FilePath path, Put put, Change.@Nullable Expected condition) {
         return new Change.Put(
                 path,
                 put.sha256(),
                 put.sizeBytes(),
                 put.createdAt(),
-                attributes,
-                condition(path),
+                put.attributes(),
+                condition,
                 !unrenewed.contains(path));
     }
 

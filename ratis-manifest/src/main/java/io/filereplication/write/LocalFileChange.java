@@ -56,6 +56,7 @@ final class LocalFileChange extends ChangeDraft {
     private final List<PendingFile> open = new ArrayList<>();
 
     LocalFileChange(PendingCalls pending, WriteOrder order, LocalNode node, Combiner combiner) {
+        super(node.writer().settings());
         this.pending = pending;
         this.order = order;
         this.node = node;
@@ -85,7 +86,7 @@ final class LocalFileChange extends ChangeDraft {
     /** Copies {@code source} to this node's disk. The caller adds the result to the change, or closes it. */
     private PendingFile copyIn(FilePath path, PutSource source, Attributes attributes)
             throws IOException, StorageException {
-        requireNew(path);
+        requireNew(path, attributes);
         beforeNextFile();
         try (PutFile file = beginPut(path, source.sizeHint())) {
             if (source.sizeHint() <= MAX_FORWARDED_FILE_BYTES) {
@@ -199,7 +200,7 @@ final class LocalFileChange extends ChangeDraft {
 
     @Override
     public FileChange register(FilePath path, Attributes attributes) throws StorageException, InterruptedException {
-        requireNew(path);
+        requireNew(path, attributes);
         return add(node.files().keepPlaced(path), attributes);
     }
 
@@ -225,7 +226,7 @@ final class LocalFileChange extends ChangeDraft {
     @Override
     public FileChange restore(DeletedFile file) throws StorageException, InterruptedException {
         FileEntry entry = file.entry();
-        requireNew(entry.path());
+        requireNew(entry.path(), entry.attributes());
         try {
             addRestored(node.files().keepDeleted(file), entry);
         } catch (StorageException e) {
@@ -254,6 +255,7 @@ final class LocalFileChange extends ChangeDraft {
     @Override
     public FileChange copy(FileEntry source, FilePath target, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
+        requireNew(target, attributes);
         keep(source, target, target.equals(source.path()));
         recordCopy(source, target, node.clock().instant(), attributes);
         return this;
@@ -277,7 +279,7 @@ final class LocalFileChange extends ChangeDraft {
     @Override
     public FileChange copyInBackground(FileEntry source, FilePath target, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
-        requireNew(target);
+        requireNew(target, attributes);
         PendingFile linked = target.equals(source.path()) ? null : new FileCopier(node).linkToCopy(source, target);
         if (linked == null) {
             return copy(source, target, attributes);
@@ -292,7 +294,7 @@ final class LocalFileChange extends ChangeDraft {
     @Override
     public FileChange move(FileEntry source, FilePath target)
             throws IOException, StorageException, InterruptedException {
-        requireMovable(source);
+        requireMovable(source, target);
         keep(source, target, true);
         recordMove(source, target);
         return this;
@@ -301,7 +303,6 @@ final class LocalFileChange extends ChangeDraft {
     /** {@code mayLink} is true if no other path has the source's file after the change. */
     private void keep(FileEntry source, FilePath target, boolean mayLink)
             throws IOException, StorageException, InterruptedException {
-        requireNew(target);
         beforeNextFile();
         FileCopier copier = new FileCopier(node);
         PendingFile linked = mayLink ? copier.link(source, target) : null;
@@ -312,7 +313,7 @@ final class LocalFileChange extends ChangeDraft {
     @Override
     public FileChange concatenate(FilePath target, List<FileEntry> parts, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
-        requireParts(target, parts);
+        requireParts(target, parts, attributes);
         beforeNextFile();
         CompletableFuture<?> recipe = offerRecipe(target, parts);
         try {

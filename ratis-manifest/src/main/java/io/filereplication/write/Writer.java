@@ -215,7 +215,10 @@ public final class Writer implements AutoCloseable {
         LogEntries.Encoded encoded = LogEntries.encode(change);
         Pending call = new Pending(change, encoded, 0, 0, isAbandoned);
         if (encoded.bytes() > settings.maxEntryBytes()) {
-            return call.reject(tooLarge(encoded, settings));
+            return call.reject(rejected(
+                    Reason.INVALID,
+                    "The change has " + encoded.bytes() + " bytes, but a log entry holds at most "
+                            + settings.maxEntryBytes() + ": split it"));
         }
         int enabled = manifest.enabledFormat();
         if (encoded.within(enabled).format() > enabled) {
@@ -233,11 +236,8 @@ public final class Writer implements AutoCloseable {
         wake();
     }
 
-    public static ChangeRefusedException tooLarge(LogEntries.Encoded change, WriterSettings settings) {
-        return rejected(
-                Reason.INVALID,
-                "The change has " + change.bytes() + " bytes, but a log entry holds at most " + settings.maxEntryBytes()
-                        + ": split it");
+    WriterSettings settings() {
+        return settings;
     }
 
     /**

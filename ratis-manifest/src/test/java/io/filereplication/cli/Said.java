@@ -6,6 +6,7 @@ import io.filereplication.cli.console.Streams;
 import io.filereplication.node.control.ExitCode;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
+import java.io.InputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
@@ -20,10 +21,14 @@ public record Said(int code, String out, String err) {
     }
 
     public static Said run(String input, List<String> arguments, boolean isTerminal) {
+        return run(new ByteArrayInputStream(input.getBytes(StandardCharsets.UTF_8)), arguments, isTerminal);
+    }
+
+    public static Said run(InputStream input, List<String> arguments, boolean isTerminal) {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         Streams streams = new Streams(
-                new ByteArrayInputStream(input.getBytes(StandardCharsets.UTF_8)),
+                input,
                 new PrintStream(out, true, StandardCharsets.UTF_8),
                 new PrintStream(err, true, StandardCharsets.UTF_8),
                 isTerminal);

@@ -1483,19 +1483,108 @@ abstract class FileReplicationContract {
     }
 
     @Test
-    void aChangeMustFitIntoALogEntry() {
-        try (FileChange change = files().change()) {
-            change.delete(FilePath.of("large/a")).attach(new byte[5 << 20]);
-
-            assertThat(catchThrowableOfType(ChangeRefusedException.class, change::commit))
-                    .extracting(ChangeRefusedException::reason)
-                    .isEqualTo(ChangeRefusedException.Reason.INVALID);
-        }
-        try (FileChange change = files().change()) {
-            for (int i = 0; i <= 10_000; i++) {
-                change.delete(FilePath.of("large/" + i));
+    void theCallThatPassesTheLimitOfOperationsFailsAndLeavesTheChangeAsItWas() throws Exception {
+        FileEntry present = put("many/present", "text");
+        FileEntry gone = put("many/gone", "gone");
+        files().delete(gone.path());
+        FilePath path = FilePath.of("many/one-more");
+        Path source = source("more");
+        try (FileChange change = files().change();
+                SeekableByteChannel unread = Files.newByteChannel(source)) {
+            for (int i = 0; i < 9_999; i++) {
+                change.delete(FilePath.of("many/" + i));
             }
-            assertThatIllegalArgumentException().isThrownBy(change::commit);
+            assertTooLarge("at most 10000", () -> change.move(present, path));
+            FileChange.NewFile last = change.create(FilePath.of("many/last"), 0);
+
+            assertTooLarge(
+                    "at most 10000",
+                    () -> change.put(path, source),
+                    () -> change.put(path, unread, Attributes.NONE),
+                    () -> change.create(path, 0),
+                    () -> change.register(present.path(), HOT),
+                    () -> change.copy(present, path, HOT),
+                    () -> change.copyInBackground(present, path, HOT),
+                    () -> change.concatenate(path, List.of(present), HOT),
+                    () -> change.restore(new DeletedFile(gone, Instant.now())),
+                    () -> change.restore(gone, unread),
+                    () -> change.delete(path),
+                    () -> change.expect(present.path(), present));
+
+            assertThat(unread.position()).isZero();
+            last.close();
+            change.expect(path, null).put(path, source).expect(FilePath.of("many/0"), null);
+            assertThat(change.commit()).extracting(FileEntry::path).containsExactly(path);
+        }
+        assertThat(files().get(present.path())).isEqualTo(present);
+    }
+
+    @Test
+    void theCallThatPassesTheLimitOfBytesFailsAndLeavesTheChangeAsItWas() throws Exception {
+        FileEntry present = put("large/present", "text");
+        FilePath small = FilePath.of("large/small");
+        FilePath path = FilePath.of("large/one-more");
+        FilePath longPath = FilePath.of("large" + ("/" + "x".repeat(250)).repeat(3));
+        Attributes large = Attributes.of(Map.of("a", "x".repeat(250), "b", "x".repeat(250)));
+        Path source = source("more");
+        try (FileChange change = files().change();
+                SeekableByteChannel unread = Files.newByteChannel(source);
+                FileChange.NewFile file = change.create(path, 0)) {
+            change.put(small, source).attach(new byte[3_999_500]);
+
+            assertTooLarge(
+                    "at most 4000000",
+                    () -> change.attach(new byte[4_000_000]),
+                    () -> change.put(FilePath.of("large/other"), unread, large),
+                    () -> file.finish(large),
+                    () -> change.attributes(small, large),
+                    () -> change.copy(present, FilePath.of("large/other"), large),
+                    () -> change.move(present, longPath),
+                    () -> change.delete(longPath),
+                    () -> change.expect(longPath, null));
+
+            assertThat(unread.position()).isZero();
+            file.finish(Attributes.NONE);
+            assertThat(change.commit()).extracting(FileEntry::path).containsExactly(small, path);
+        }
+    }
+
+    @Test
+    void aChangeThatIsFilledUntilACallFailsCanBeCommitted() throws Exception {
+        try (FileChange change = files().change()) {
+            change.attach(new byte[3_990_000]);
+            AtomicInteger added = new AtomicInteger();
+
+            assertTooLarge("at most 4000000", () -> {
+                for (; added.get() < 200; added.incrementAndGet()) {
+                    FilePath path = FilePath.of("filled/" + (1_000 + added.get()));
+                    change.put(path, source("text"), HOT).expect(FilePath.of("filled/1000"), null);
+                }
+            });
+
+            // Each put takes 73 bytes.
+            assertThat(change.commit()).hasSize(added.get()).hasSizeBetween(135, 136);
+        }
+    }
+
+    /** Until the commit, an expected file may still be deleted, which needs none of its attributes. */
+    @Test
+    void theAttributesOfAFenceCountAtTheCommit() throws Exception {
+        Attributes large = Attributes.of(Map.of("a", "x".repeat(250), "b", "x".repeat(250)));
+        FileEntry fence = files().put(FilePath.of("heavy/fence"), source("text"), large);
+        try (FileChange change = files().change()) {
+            change.attach(new byte[3_999_700]).expect(fence.path(), fence);
+
+            assertTooLarge("at most 4000000", change::commit);
+
+            change.delete(fence.path()).commit();
+        }
+        assertThat(files().get(fence.path())).isNull();
+    }
+
+    private static void assertTooLarge(String limit, ThrowingCallable... calls) {
+        for (ThrowingCallable call : calls) {
+            assertThatIllegalArgumentException().isThrownBy(call).withMessageContainingAll(limit, "split it");
         }
     }
 

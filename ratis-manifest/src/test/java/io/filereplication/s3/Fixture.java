@@ -73,6 +73,9 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
 
     volatile StorageException diskFailure;
 
+    /** Each change begins with this many bytes, which stands for a server that allows only smaller log entries. */
+    volatile int usedEntryBytes;
+
     Fixture(Path directory) throws Exception {
         this(directory, builder -> builder);
     }
@@ -174,7 +177,7 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
     @Override
     public FileChange change() {
         beforeChange.getAndSet(() -> {}).run();
-        FileChange real = super.change();
+        FileChange real = super.change().attach(new byte[usedEntryBytes]);
         AtomicBoolean isOpen = new AtomicBoolean(true);
         openChanges.incrementAndGet();
         return (FileChange) Proxy.newProxyInstance(

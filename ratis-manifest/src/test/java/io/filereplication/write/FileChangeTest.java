@@ -656,10 +656,10 @@ final class FileChangeTest {
     @Test
     void aChangeOfTooManyOperationsIsRejectedAndLeavesNoBytes() throws Exception {
         try (FileChange change = put(node.files.change(), A, "1")) {
-            for (int i = 0; i < Change.MAX_OPERATIONS; i++) {
+            for (int i = 1; i < Change.MAX_OPERATIONS; i++) {
                 change.delete(FilePath.of("x/" + i));
             }
-            assertThatThrownBy(change::commitAsync)
+            assertThatThrownBy(() -> put(change, B, "2"))
                     .isInstanceOf(IllegalArgumentException.class)
                     .hasMessageContaining("10001")
                     .hasMessageContaining("at most 10000");
