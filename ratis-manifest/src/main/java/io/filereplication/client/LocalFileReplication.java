@@ -18,6 +18,7 @@ import io.filereplication.Lsn;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
 import io.filereplication.TooFewCopiesException;
+import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.ManifestStatistics;
@@ -41,10 +42,12 @@ import io.filereplication.write.Writes;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.SequencedMap;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
@@ -514,15 +517,21 @@ public final class LocalFileReplication extends Writes {
         return collect(() -> streamDeleted(prefix));
     }
 
+    /** A content that a path has lost several times keeps only its last time. */
     private List<DeletedFile> collect(Supplier<Stream<DeletedFile>> inTrash) {
         try {
-            return inTrash.get().toList();
+            SequencedMap<String, DeletedFile> last = new LinkedHashMap<>();
+            inTrash.get().forEachOrdered(file -> last.putLast(Names.of(file.entry()), file));
+            return List.copyOf(last.values());
         } finally {
             requireOpen("list the trash");
         }
     }
 
-    /** Like {@link #deleted}, but needs little heap. Closing the stream throws if it has passed a damaged list. */
+    /**
+     * Like {@link #deleted}, but needs little heap, and so can repeat a content. Closing the stream throws if it has
+     * passed a damaged list.
+     */
     public Stream<DeletedFile> streamDeleted(String prefix) {
         prefixes.check(prefix);
         Set<DeletedFile> displaced = Set.copyOf(store.displaced());
@@ -535,7 +544,7 @@ public final class LocalFileReplication extends Writes {
         return collect(() -> streamVersions(prefix));
     }
 
-    /** Like {@link #versions}, but needs little heap. */
+    /** Like {@link #versions}, in the manner of {@link #streamDeleted}. */
     public Stream<DeletedFile> streamVersions(String prefix) {
         prefixes.check(prefix);
         return store.deleted(prefix).filter(file -> !isPresent(file.entry()));

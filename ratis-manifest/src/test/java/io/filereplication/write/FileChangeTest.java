@@ -654,6 +654,19 @@ final class FileChangeTest {
     }
 
     @Test
+    void aContentThatIsInSeveralDirectoriesOfTheTrashIsListedOnceWithItsLastTime() throws Exception {
+        List<FileEntry> entries = new ArrayList<>();
+        for (String text : List.of("one", "two", "one", "three")) {
+            node.time.advance(Duration.ofSeconds(1));
+            entries.add(put(A, text));
+            node.collect();
+        }
+
+        assertThat(node.files.streamVersions("")).hasSize(3);
+        assertThat(node.files.versions("")).extracting(DeletedFile::entry).isEqualTo(entries.subList(1, 3));
+    }
+
+    @Test
     void aChangeOfTooManyOperationsIsRejectedAndLeavesNoBytes() throws Exception {
         try (FileChange change = put(node.files.change(), A, "1")) {
             for (int i = 1; i < Change.MAX_OPERATIONS; i++) {

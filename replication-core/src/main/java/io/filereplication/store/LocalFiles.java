@@ -109,9 +109,9 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
     // The trash.
 
     /**
-     * Returns the files of the trash whose paths begin with {@code prefix}, sorted by path and then by time. A file
-     * belongs to the trash as soon as it has lost its path. The stream reads the disk as it goes, needs little heap,
-     * and holds nothing that must be closed.
+     * Returns the files of the trash whose paths begin with {@code prefix}, sorted by path and then by time. A content
+     * that a path has lost several times can appear several times. A file belongs to the trash as soon as it has lost
+     * its path. The stream reads the disk as it goes, needs little heap, and holds nothing that must be closed.
      */
     Stream<DeletedFile> deleted(String prefix);
 

@@ -13,9 +13,9 @@ import java.io.IOException;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /**
@@ -25,10 +25,15 @@ import java.util.stream.Stream;
  * @param isDistrusted true if the node has found that the files do not match its manifest
  * @param appliedIndex the last log index that the journal knows, or -1
  * @param published the published files, in path order
- * @param deleted the files that recently lost their path, with those of the trash
+ * @param deleted the files that recently lost their path, with those of the trash. An iteration reads the disk, because
+ *     they may not fit into the heap
  */
 public record StoredJournal(
-        String history, boolean isDistrusted, long appliedIndex, List<FileEntry> published, List<DeletedFile> deleted) {
+        String history,
+        boolean isDistrusted,
+        long appliedIndex,
+        List<FileEntry> published,
+        Iterable<DeletedFile> deleted) {
 
     /** The content of a storage root that no node has used. */
     public static final StoredJournal EMPTY = new StoredJournal("", false, -1, List.of(), List.of());
@@ -40,14 +45,15 @@ public record StoredJournal(
      */
     public static StoredJournal read(Disk disk, GroupId group, NodeLog log) throws StorageException {
         Journal journal = Journal.inspect(disk, group, log);
-        List<DeletedFile> deleted = new ArrayList<>(Trash.readAll(disk, log));
-        journal.takeRemoved(Stream::empty).forEach(file -> deleted.add(file.file()));
+        Supplier<Stream<DeletedFile>> inTrash = Trash.readAll(disk, log);
+        List<DeletedFile> recent =
+                journal.takeRemoved(Stream::empty).stream().map(Removed::file).toList();
         return new StoredJournal(
                 journal.note(Note.HISTORY),
                 !journal.note(Note.DISTRUST).isEmpty(),
                 lastIndex(journal),
                 journal.published().values().stream().map(PublishedFile::entry).toList(),
-                deleted);
+                () -> Stream.concat(inTrash.get(), recent.stream()).iterator());
     }
 
     /** Returns the group of a used storage root's journal, if it has one. Reads only headers, and takes no lock. */

@@ -38,6 +38,7 @@ import java.util.function.BiPredicate;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
@@ -190,17 +191,22 @@ public final class Trash {
 
     // Reading.
 
-    /** Returns the entries of all lists of a stopped node, also those whose files are gone. */
-    public static List<DeletedFile> readAll(Disk disk, NodeLog log) throws StorageException {
-        List<DeletedFile> files = new ArrayList<>();
-        for (long number : TrashBatch.numbers(disk)) {
-            try {
-                files.addAll(new TrashList(disk, TrashBatch.place(number, TrashBatch.LIST)).rest());
-            } catch (StorageException e) {
-                log.warn(LOG, "ignores a part of the trash. {}", e.getMessage());
-            }
+    /**
+     * Returns the entries of all lists of a stopped node, also those whose files are gone. Each stream reads the disk,
+     * one list at a time.
+     */
+    public static Supplier<Stream<DeletedFile>> readAll(Disk disk, NodeLog log) throws StorageException {
+        List<Long> numbers = TrashBatch.numbers(disk);
+        return () -> numbers.stream().flatMap(number -> readList(disk, log, number));
+    }
+
+    private static Stream<DeletedFile> readList(Disk disk, NodeLog log, long number) {
+        try {
+            return new TrashList(disk, TrashBatch.place(number, TrashBatch.LIST), 0).rest().stream();
+        } catch (StorageException e) {
+            log.warn(LOG, "ignores a part of the trash. {}", e.getMessage());
+            return Stream.empty();
         }
-        return files;
     }
 
     /**

@@ -114,7 +114,7 @@ final class TrashBatch {
         if (names.equals(Set.of(LIST))) {
             return List.of(); // a crash may have left this list incomplete
         }
-        return new TrashList(disk, place(number, LIST))
+        return new TrashList(disk, place(number, LIST), 0)
                 .rest().stream()
                         .filter(file -> names.contains(Names.of(file.entry())))
                         .toList();

@@ -34,9 +34,16 @@ final class TrashList {
     private final RecordCodec.Origins origins = new RecordCodec.Origins();
     private long position;
 
-    TrashList(Disk disk, String name) {
+    /** Reads from the start if {@code position} is 0, and otherwise from an earlier {@link #position}. */
+    TrashList(Disk disk, String name, long position) {
         this.disk = disk;
         this.name = name;
+        this.position = position;
+    }
+
+    /** The offset of the next entries in the file. */
+    long position() {
+        return position;
     }
 
     /** Writes a list of {@code files}, which are in path order, and makes its bytes durable. */

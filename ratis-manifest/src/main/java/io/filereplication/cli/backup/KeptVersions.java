@@ -110,7 +110,7 @@ final class KeptVersions implements ControlClient.Replies<IOException>, AutoClos
 
     /**
      * {@code each} receives at least one version of one path. Those without a record come first, in the order of their
-     * times. The others follow in log order, once for each of their records.
+     * times, and can repeat a content. The others follow in log order, once for each of their records.
      */
     KeptVersions(Spool.Sink<List<Version>> each) {
         this.each = each;
