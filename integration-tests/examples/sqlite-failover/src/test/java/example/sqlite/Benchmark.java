@@ -32,13 +32,13 @@ import java.util.stream.Stream;
 /**
  * Measures three servers with a database of 200 MB, and then three nodes of {@code dqlite-benchmark}. In both, a
  * transaction inserts a random key of 32 bytes with a value of 1 KiB, and the clients run in the leader's process.
- * Needs Linux, and counts all bytes on the loopback interface.
+ * Needs Linux, and counts all bytes on the loopback interface. The optional argument is the number of rounds that warm
+ * the servers up.
  */
 public final class Benchmark {
     private static final long DATABASE_BYTES = 200_000_000;
     private static final int CLIENTS = 32;
-    private static final Duration WARM_UP = Duration.ofSeconds(30);
-    private static final Duration LOAD = Duration.ofSeconds(20);
+    private static final Duration ROUND = Duration.ofSeconds(20);
     private static final int TRANSACTIONS_PER_RUN = 100;
     private static final int PUTS_PER_RUN = 15;
     private static final List<Integer> DQLITE_WORKERS = List.of(1, 4, CLIENTS);
@@ -50,10 +50,10 @@ public final class Benchmark {
 
     public static void main(String[] args) throws Exception {
         Locale.setDefault(Locale.ROOT);
-        new Benchmark().run();
+        new Benchmark().run(args.length == 0 ? 2 : Integer.parseInt(args[0]));
     }
 
-    private void run() throws Exception {
+    private void run(int warmUpRounds) throws Exception {
         for (Member member : cluster.members) {
             member.start(List.of());
         }
@@ -61,17 +61,19 @@ public final class Benchmark {
             member.get("");
         }
         measure("load");
-        measure("warm-up");
-        double[] load = measure("clients");
-        System.out.printf(
-                "%d clients: %.0f transactions a second, with %.0f new bases; the longest took %.1f s%n",
-                CLIENTS, load[0], load[1], load[2]);
+        for (int round = 0; round < warmUpRounds; round++) {
+            measure("clients");
+        }
         double[] one = measure("one-client");
         System.out.printf(
                 "bytes on the wire: median %.1f kB, mean %.0f kB with a base of %.0f MB%n",
                 one[0] / 1e3, one[1] / 1e3, one[2] / 1e6);
         System.out.printf(
                 "median latency: %.1f ms, %.2f times the %.1f ms of a put of 4 KiB%n", one[3], one[3] / one[4], one[4]);
+        double[] load = measure("clients");
+        System.out.printf(
+                "%d clients: %.0f transactions a second, with %.0f new bases; the longest took %.1f s%n",
+                CLIENTS, load[0], load[1], load[2]);
 
         Member writer = writerAmong(cluster.members);
         long killed = System.nanoTime();
@@ -164,8 +166,7 @@ public final class Benchmark {
         private MeasuredServer(String[] args) {
             server = Server.start(args);
             add("load", this::load);
-            add("warm-up", () -> clients(WARM_UP));
-            add("clients", () -> clients(LOAD));
+            add("clients", this::clients);
             add("one-client", this::oneClient);
         }
 
@@ -187,12 +188,12 @@ public final class Benchmark {
                     """.formatted(DATABASE_BYTES / 4096 * 3)));
         }
 
-        private String clients(Duration duration) throws Exception {
+        private String clients() throws Exception {
             long start = System.nanoTime();
             List<Double> millis = Collections.synchronizedList(new ArrayList<>());
             Set<FileEntry> bases = ConcurrentHashMap.newKeySet();
             Callable<Void> client = () -> {
-                while (System.nanoTime() - start < duration.toNanos()) {
+                while (System.nanoTime() - start < ROUND.toNanos()) {
                     bases.add(base());
                     millis.add(millisOf(this::transaction));
                 }

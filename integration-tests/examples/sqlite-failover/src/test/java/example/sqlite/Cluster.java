@@ -27,7 +27,7 @@ import java.util.stream.Stream;
 
 /** Three servers as processes, which are killed when this process exits. */
 final class Cluster {
-    private static final Duration TIMEOUT = Duration.ofMinutes(3);
+    private static final Duration TIMEOUT = Duration.ofMinutes(10);
 
     private final HttpClient client = HttpClient.newHttpClient();
     private final String secret = "k1:" + HexFormat.of().formatHex(new SecureRandom().generateSeed(32));

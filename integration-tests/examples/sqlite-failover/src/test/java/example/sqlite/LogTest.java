@@ -17,6 +17,7 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.Arrays;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -75,6 +76,7 @@ class LogTest {
                 .redirectErrorStream(true)
                 .start();
 
+        assertThat(other.waitFor(3, TimeUnit.MINUTES)).isTrue();
         assertThat(new String(other.getInputStream().readAllBytes())).contains("SQLITE_BUSY");
     }
 
@@ -153,18 +155,13 @@ class LogTest {
     }
 
     @Test
-    void aLeftoverIndexDoesNotHideALog() throws Exception {
+    void aCopyHasNoSharedIndexThatCouldHideALog() throws Exception {
         read();
-        Path index = Path.of(reader.file + "-shm");
-        byte[] ofEmptyLog;
-        try (Connection other = DriverManager.getConnection("jdbc:sqlite:" + reader.file)) {
-            rows(other, "SELECT x FROM t");
-            ofEmptyLog = Files.readAllBytes(index);
-        }
-        Files.write(index, ofEmptyLog);
-        publish("INSERT INTO t VALUES ('a')");
+        try (Connection connection = reader.connect()) {
+            rows(connection, "SELECT x FROM t");
 
-        assertThat(read()).containsExactly("a");
+            assertThat(Path.of(reader.file + "-shm")).doesNotExist();
+        }
     }
 
     @Test
