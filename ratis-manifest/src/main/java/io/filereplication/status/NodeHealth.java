@@ -119,6 +119,7 @@ public final class NodeHealth {
         PullerStats pulls = now.pulls();
         long published = pulls.get(PullNumber.PULLED) + pulls.get(PullNumber.PUBLISHED_LOCAL);
         long complete = pulls.get(PullNumber.PUBLISHING) + pulls.get(PullNumber.BLOCKED);
+        refusals.updatePulls(pulls.get(PullNumber.WITHOUT_ROOM));
         boolean isOutrun =
                 2 * now.voters().stream().filter(end -> end > now.flushed()).count()
                         > now.voters().size();

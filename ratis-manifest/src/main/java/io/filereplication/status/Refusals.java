@@ -13,6 +13,9 @@ import org.jspecify.annotations.Nullable;
  * The changes of this node that its own disk has refused. A stored change ends only the refusals that are no larger,
  * because a writer's token can fit on a disk on which its checkpoint does not.
  *
+ * <p>Pulls that find no space count too, because a writer that lacks the last checkpoint never tries to put the next
+ * one.
+ *
  * <p>Thread-safe. Never blocks.
  */
 public final class Refusals {
@@ -30,6 +33,8 @@ public final class Refusals {
     private final Ticker time;
     /** One series for each power of two of the size, which bounds their number. */
     private final Map<Long, Series> bySize = new HashMap<>();
+
+    private final Stall pulls = new Stall();
 
     private long largestStoredBytes;
     private @Nullable Long handOverNanos;
@@ -66,7 +71,7 @@ public final class Refusals {
                 .orElse(0);
     }
 
-    /** The cause of the last refusal, if it is recent and the refusals have been repeated for 15 s. */
+    /** The cause of the last refused change, if it is recent and the refusals have been repeated for 15 s. */
     public synchronized Optional<Problem> lasting() {
         long now = time.nanoTime();
         return bySize.values().stream()
@@ -75,6 +80,16 @@ public final class Refusals {
                 .filter(last -> bySize.values().stream()
                         .anyMatch(any -> last.lastNanos() - any.firstNanos() >= LASTING.toNanos()))
                 .map(Series::cause);
+    }
+
+    /** Call this once a second, with the number of missing files that do not fit. */
+    public void updatePulls(long withoutRoom) {
+        pulls.update(0, withoutRoom > 0);
+    }
+
+    /** Returns true if the disk has refused changes, or a missing file, for 15 s. */
+    public boolean cannotStore() {
+        return lasting().isPresent() || pulls.seconds() >= LASTING.toSeconds();
     }
 
     /** Call this while another node leads. */

@@ -51,6 +51,20 @@ final class NodeHealthTest {
     }
 
     @Test
+    void aNodeCannotStoreWhileAMissingFileHasFoundNoSpaceForFifteenSeconds() {
+        pulls.put(PullNumber.WITHOUT_ROOM, 1L);
+        pass(15);
+        assertThat(health.refusals().cannotStore()).isFalse();
+        pass(1);
+        assertThat(health.refusals().cannotStore()).isTrue();
+
+        pulls.clear();
+        pass(1);
+
+        assertThat(health.refusals().cannotStore()).isFalse();
+    }
+
+    @Test
     void aDiskThatHangsIsReportedWithin30SecondsAndUntilItRecovers() {
         health.probing(ROOT);
         pass(22);
