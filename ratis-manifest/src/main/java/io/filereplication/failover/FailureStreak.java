@@ -6,7 +6,7 @@ import java.time.Duration;
 
 /**
  * The failures of a writer since its last published checkpoint. An engine that opens ends no streak, because it may
- * fail at each checkpoint. Not thread-safe.
+ * fail at each checkpoint. Nor does a long time between two failures, which may be timeouts. Not thread-safe.
  */
 final class FailureStreak {
     /** Fewer failures are no reason to alarm anybody. */
@@ -15,8 +15,8 @@ final class FailureStreak {
     private static final Backoff RETRIES = new Backoff(Duration.ofMillis(100), Duration.ofSeconds(2));
     /** Grows, because a damaged checkpoint fails on every member, and each hand-over interrupts all puts. */
     private static final Backoff HAND_OVERS = new Backoff(Duration.ofSeconds(15), Duration.ofMinutes(10));
-    /** Ends the streak of a writer that has got no write since. */
-    private static final Duration MAX_GAP = Duration.ofMinutes(1);
+    /** A writer that gets no further write cannot show a repair, so its problem ends after this time. */
+    private static final Duration RECENT = Duration.ofMinutes(1);
 
     private final Ticker clock;
     private int failures;
@@ -33,8 +33,7 @@ final class FailureStreak {
     /** Counts a failure, and returns true if the node should try to hand over now. */
     boolean failed() {
         long now = clock.nanoTime();
-        if (isOver()) {
-            failures = 0;
+        if (failures == 0) {
             beginNanos = now;
         }
         failures++;
@@ -58,16 +57,12 @@ final class FailureStreak {
     }
 
     boolean keepsFailing() {
-        return failures >= MIN_FAILURES && !isOver();
+        return failures >= MIN_FAILURES && sinceLast().compareTo(RECENT) <= 0;
     }
 
     /** The first failure has no pause. */
     boolean mayOpen() {
         return failures <= 1 || sinceLast().compareTo(RETRIES.pause(failures - 2)) >= 0;
-    }
-
-    private boolean isOver() {
-        return failures == 0 || sinceLast().compareTo(MAX_GAP) > 0;
     }
 
     private Duration sinceLast() {

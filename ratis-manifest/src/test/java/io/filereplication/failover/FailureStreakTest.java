@@ -39,17 +39,21 @@ class FailureStreakTest {
         assertThat(failFor(16)).containsExactly(15);
     }
 
+    /** A checkout that waits for a missing file fails after a minute, and some programs write even less often. */
     @Test
-    void rareFailuresAreNoStreak() {
-        for (int i = 0; i < 10; i++) {
+    void slowFailuresAreAStreakToo() {
+        for (int i = 0; i < 2; i++) {
             assertThat(streak.failed()).isFalse();
             assertThat(streak.keepsFailing()).isFalse();
             now = now.plusSeconds(61);
         }
+
+        assertThat(streak.failed()).isTrue();
+        assertThat(streak.keepsFailing()).isTrue();
     }
 
     @Test
-    void aStreakEndsAMinuteAfterItsLastFailure() {
+    void theProblemEndsAMinuteAfterTheLastFailure() {
         failFor(3);
         assertThat(streak.keepsFailing()).isTrue();
         now = now.plusSeconds(60);
