@@ -54,6 +54,8 @@ class ReadmeTest {
         for (Path document : Documents.all()) {
             blocks.addAll(Documents.blocks(document, "java"));
         }
+        // These need RocksDB, so the example compiles them: see theCodeOfOneWriterIsThatOfTheExample.
+        blocks.removeIf(block -> block.document().endsWith("docs/one-writer.md"));
 
         assertThat(blocks).hasSizeGreaterThanOrEqualTo(2);
         assertThat(blocks.stream().flatMap(block -> Snippets.complaints(block, output).stream()))
