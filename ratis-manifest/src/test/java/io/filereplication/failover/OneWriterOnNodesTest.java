@@ -125,11 +125,13 @@ class OneWriterOnNodesTest {
         EmbeddedMember n1 = cluster.member("n1");
         Instance only = start(n1, n1.nodeBuilder(cluster.group(n1)));
         awaitWrite(addOnce("1"));
+        long before = only.node().group().manifest().lastEntryIndex();
 
         assertThatThrownBy(() -> only.writer().write(_ -> {
                     throw new UnchangedException("There is no row 2");
                 }))
                 .isInstanceOf(UnchangedException.class);
+        assertThat(only.node().group().manifest().lastEntryIndex()).isGreaterThan(before);
         assertThatExceptionOfType(ChangeRefusedException.class)
                 .isThrownBy(() -> only.writer().write(_ -> {
                     replaceToken(only.node());
