@@ -395,6 +395,7 @@ public final class OneWriter<E> implements AutoCloseable {
             if (withdraw(call)) {
                 begun.add(call);
                 call.apply(open.engine());
+                var _ = Thread.interrupted(); // the flag would close the channels of the other writes
             }
         }
         if (begun.isEmpty()) {
@@ -414,7 +415,7 @@ public final class OneWriter<E> implements AutoCloseable {
 
     /** Only a failure here can leave the outcome open, whatever a callback has thrown. */
     private void commit(Tenure<E> open, FileChange change, List<Call<?>> begun) throws Exception {
-        var _ = Thread.interrupted(); // a callback may have left the flag set
+        var _ = Thread.interrupted(); // the engine may have left the flag set
         try {
             open.commit(change);
             begun.forEach(Call::succeed);

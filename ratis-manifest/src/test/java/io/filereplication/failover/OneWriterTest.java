@@ -404,6 +404,19 @@ class OneWriterTest {
     }
 
     @Test
+    void aCallbackThatLeavesTheInterruptFlagSetDoesNotFailItsCheckpoint() throws Exception {
+        OneWriter<Journal> a = start("a");
+
+        a.write(journal -> {
+            journal.add("1");
+            Thread.currentThread().interrupt();
+            return null;
+        });
+
+        assertThat(published(a)).containsExactly("1");
+    }
+
+    @Test
     void aCallbackThatWritesFailsInsteadOfHanging() throws Exception {
         OneWriter<Journal> a = start("a");
 
