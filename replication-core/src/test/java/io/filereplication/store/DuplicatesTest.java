@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
+import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import java.nio.ByteBuffer;
@@ -78,6 +79,19 @@ final class DuplicatesTest {
 
         assertThat(disk.ownNames("kept")).isEmpty();
         assertThat(disk.bytes(A.value())).isEqualTo(REGISTERED);
+    }
+
+    @Test
+    void theNodeForgetsAnEqualFileThatItHasDeleted() throws Exception {
+        publishOver(REGISTERED);
+        String name = foreignNames().getFirst();
+        FileStamp published = disk.stat(A.value()).stamp();
+        assertThat(store.parts.kept().displacedBy(A, published)).isEqualTo(name);
+
+        runBackground();
+        disk.link(A.value(), Names.inKept(name)); // a remaining record would now have a file again
+
+        assertThat(store.parts.kept().displacedBy(A, published)).isNull();
     }
 
     @Test
