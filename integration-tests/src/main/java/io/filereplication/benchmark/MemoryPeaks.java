@@ -14,10 +14,12 @@ import org.apache.ratis.thirdparty.io.netty.util.internal.PlatformDependent;
 final class MemoryPeaks implements AutoCloseable {
     private static final long INTERVAL_MILLIS = 50;
 
-    private final BufferPoolMXBean directPool = ManagementFactory.getPlatformMXBeans(BufferPoolMXBean.class).stream()
-            .filter(pool -> pool.getName().equals("direct"))
-            .findFirst()
-            .orElseThrow();
+    private static final BufferPoolMXBean DIRECT_POOL =
+            ManagementFactory.getPlatformMXBeans(BufferPoolMXBean.class).stream()
+                    .filter(pool -> pool.getName().equals("direct"))
+                    .findFirst()
+                    .orElseThrow();
+
     private final AtomicLong direct = new AtomicLong();
     private final AtomicLong heap = new AtomicLong();
     private final Thread sampler = new Thread(this::sample, "memory-peaks");
@@ -57,8 +59,9 @@ final class MemoryPeaks implements AutoCloseable {
         return Runtime.getRuntime().totalMemory() - Runtime.getRuntime().freeMemory();
     }
 
-    private long heldDirect() {
-        long jdk = directPool.getMemoryUsed();
+    /** The direct memory that this process holds now. */
+    static long heldDirect() {
+        long jdk = DIRECT_POOL.getMemoryUsed();
         // Otherwise Netty allocates through the JDK, whose count then includes Netty's memory.
         long netty = PlatformDependent.useDirectBufferNoCleaner()
                 ? Math.max(
