@@ -21,10 +21,9 @@ final class Copy {
     /** The number of running queries. */
     int queries;
 
-    Copy(Path file) throws IOException {
+    Copy(Path file) {
         this.file = file;
         this.log = Path.of(file + "-wal");
-        delete();
     }
 
     /** Applies the missing logs, and starts from the base if they are gone. The file must have no connection. */

@@ -20,7 +20,7 @@ final class Readers {
     /** Has no file until a query needs it. */
     private final Copy second;
 
-    Readers(Path directory) throws IOException {
+    Readers(Path directory) {
         first = new Copy(directory.resolve("first.db"));
         second = new Copy(directory.resolve("second.db"));
     }

@@ -16,9 +16,9 @@ import org.sqlite.core.Codes;
 final class SqliteEngine implements OneWriter.Engine<Connection> {
     /** Each commit lists the logs, and a restart applies them. */
     static final int MAX_LOGS = 2_000;
-    /** These errors are the machine's fault, so another instance may do better. */
-    private static final Set<Integer> FAULTS =
-            Set.of(Codes.SQLITE_FULL, Codes.SQLITE_IOERR, Codes.SQLITE_CORRUPT, Codes.SQLITE_CANTOPEN);
+    /** A rollback does not fix these errors: the disk has failed, or a writing statement is still open (BUSY). */
+    private static final Set<Integer> FAULTS = Set.of(
+            Codes.SQLITE_BUSY, Codes.SQLITE_FULL, Codes.SQLITE_IOERR, Codes.SQLITE_CORRUPT, Codes.SQLITE_CANTOPEN);
 
     private final Copy live;
     private final Readers readers;

@@ -156,6 +156,15 @@ class DatabaseTest {
     }
 
     @Test
+    void aSecondInstanceInTheSameDirectoryIsRejectedBeforeItDeletesAnything() throws Exception {
+        a.write(update(SCHEMA));
+
+        assertThatThrownBy(() -> new Database(files, home.resolve("a"), "c")).hasMessageContaining("Another writer");
+        a.write(insert(1));
+        assertThat(a.query(rows(ALL))).containsExactly("1");
+    }
+
+    @Test
     void aVacuumReachesEveryInstance() throws Exception {
         a.write(update(SCHEMA));
         a.write(update("INSERT INTO t VALUES (1); DROP TABLE ballast"));

@@ -229,6 +229,14 @@ class LogTest {
     }
 
     @Test
+    void anInsertThatStaysOpenIsNotReportedAsUnchanged() {
+        String sql = "INSERT INTO t VALUES ('a'), ('b') RETURNING x";
+
+        assertThatThrownBy(() -> transaction(open -> open.createStatement().executeQuery(sql)))
+                .isInstanceOf(SQLException.class);
+    }
+
+    @Test
     void aFullDiskIsNotReportedAsUnchanged() {
         String sql = "PRAGMA max_page_count=1; INSERT INTO t VALUES (zeroblob(100000))";
 
