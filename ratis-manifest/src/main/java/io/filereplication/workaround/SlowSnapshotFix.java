@@ -12,6 +12,7 @@ import java.util.function.Predicate;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.GrpcFactory;
 import org.apache.ratis.grpc.server.GrpcLogAppender;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.rpc.RpcType;
 import org.apache.ratis.server.RaftServer;
@@ -20,6 +21,7 @@ import org.apache.ratis.server.ServerFactory;
 import org.apache.ratis.server.leader.FollowerInfo;
 import org.apache.ratis.server.leader.LeaderState;
 import org.apache.ratis.server.leader.LogAppender;
+import org.apache.ratis.server.raftlog.RaftLogIOException;
 import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.thirdparty.io.grpc.Channel;
 import org.jspecify.annotations.Nullable;
@@ -33,8 +35,13 @@ import org.jspecify.annotations.Nullable;
  * settings apply to all groups, and with more than eight chunks it waits for the timeout after each error.
  *
  * <p>Ratis still sends the last piece, and acts on the reply, which is a success only if the follower has all pieces.
+ *
+ * <p>A follower that stays down gets only heartbeats. Ratis would begin a transfer about once a second, and each
+ * attempt would read a chunk into the heap, leave the file open, and log a warning.
  */
 public final class SlowSnapshotFix {
+    private static final Duration MAX_SILENCE = Duration.ofMinutes(1);
+
     private SlowSnapshotFix() {}
 
     /**
@@ -77,6 +84,19 @@ public final class SlowSnapshotFix {
 
         FileGroupLogAppender(RaftServer.Division division, LeaderState leader, FollowerInfo follower) {
             super(division, leader, follower);
+        }
+
+        @Override
+        public @Nullable SnapshotInfo shouldInstallSnapshot() {
+            boolean isSilent = getFollower().getLastRpcResponseTime().elapsedTimeMs() >= MAX_SILENCE.toMillis();
+            return isSilent ? null : super.shouldInstallSnapshot();
+        }
+
+        /** The log lacks the entries for a follower that needs a snapshot, even while that follower gets none. */
+        @Override
+        public @Nullable AppendEntriesRequestProto newAppendEntriesRequest(long callId, boolean isHeartbeat)
+                throws RaftLogIOException {
+            return super.newAppendEntriesRequest(callId, isHeartbeat || super.shouldInstallSnapshot() != null);
         }
 
         /** Sends all pieces but the last, and returns that one. After an exception, Ratis logs it and tries again. */

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.Attributes;
 import io.filereplication.FileChange;
 import io.filereplication.FilePath;
+import io.filereplication.workaround.Appenders;
 import io.filereplication.workaround.CacheEvictionFix;
 import java.io.Closeable;
 import java.io.IOException;
@@ -121,6 +122,13 @@ class CatchUpSettingsTest {
             change.delete(FilePath.of("deleted")).commit();
         }
         purge(members.subList(0, 2));
+        if (isRatisTransferOn) {
+            for (Member running : members.subList(0, 2)) {
+                await("no further attempt to send a snapshot")
+                        .atMost(TIMEOUT)
+                        .until(() -> !Appenders.wouldSendSnapshot(running.division(), behind.place.id()));
+            }
+        }
 
         behind.startServer(peers());
 

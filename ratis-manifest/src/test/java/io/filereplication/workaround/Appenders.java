@@ -1,0 +1,21 @@
+package io.filereplication.workaround;
+
+import java.util.ArrayList;
+import java.util.List;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.leader.LogAppender;
+
+/** Shows the tests of other packages what a leader sends to its followers. */
+public final class Appenders {
+    private Appenders() {}
+
+    /** Returns true if this server leads, and its next request to {@code follower} would begin a snapshot. */
+    public static boolean wouldSendSnapshot(RaftServer.Division division, RaftPeerId follower) {
+        List<LogAppender> appenders = new ArrayList<>();
+        PrivateAccess.APPEND_STREAM.use(division, ratis -> appenders.addAll(ratis.appenders(division)));
+        return appenders.stream()
+                .filter(appender -> appender.getFollowerId().equals(follower))
+                .anyMatch(appender -> appender.shouldInstallSnapshot() != null);
+    }
+}
