@@ -56,7 +56,8 @@ public final class Server {
                 "node.machine", name, "node.peers", String.join(",", peers), "node.join", "" + (peers.size() > 1));
         node = FileReplicationNode.newBuilder().configure(directory, settings).build();
         node.start();
-        writer = OneWriter.start(node.files(), "db/", FilePath.of("db-writer"), address, directory.resolve("db"), engine);
+        writer = OneWriter.start(
+                node.files(), "db/", FilePath.of("db-writer"), address, directory.resolve("db"), engine);
         Runtime.getRuntime().addShutdownHook(new Thread(this::close));
 
         HttpServer http = HttpServer.create(new InetSocketAddress("127.0.0.1", port), 0);
