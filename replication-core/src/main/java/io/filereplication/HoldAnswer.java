@@ -5,7 +5,8 @@ import java.util.Locale;
 /**
  * A member's response to a hold request, for one file.
  *
- * @param round the manifest round in which the member promised to hold the bytes; 0 without a promise
+ * @param round the manifest round in which the member promised to hold the bytes; 0 without a promise, except for
+ *     {@link #prefetching}
  * @param receivedBytes number of bytes that the member has; the file's size if it holds the file. See also
  *     {@link #queued}
  */
@@ -60,5 +61,15 @@ public record HoldAnswer(State state, long round, long receivedBytes) {
 
     public static HoldAnswer fetching(long receivedBytes) {
         return new HoldAnswer(State.FETCHING, 0, receivedBytes);
+    }
+
+    /** Accepts the offer of an upload. The round 1 says that the member reads {@link FileToHold#expectedBytes}. */
+    public static HoldAnswer prefetching(long receivedBytes) {
+        return new HoldAnswer(State.FETCHING, 1, receivedBytes);
+    }
+
+    /** Returns true for a response of {@link #prefetching}. */
+    public boolean readsExpectedBytes() {
+        return state == State.FETCHING && round == 1;
     }
 }

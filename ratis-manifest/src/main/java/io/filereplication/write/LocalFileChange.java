@@ -143,7 +143,7 @@ final class LocalFileChange extends ChangeDraft {
     /** Lets the voters prefetch the file while it is written, unless it is known to be small. */
     private void forwardIfLarge(PutFile file, FilePath path, long sizeHint, Attributes knownAttributes) {
         if (sizeHint <= 0 || sizeHint > PrefixDigests.CHUNK_BYTES) {
-            node.forwarder().forward(file, path, knownAttributes, commit::isReleased);
+            node.forwarder().forward(file, path, sizeHint, knownAttributes, commit::isReleased);
         }
     }
 

@@ -37,10 +37,13 @@ public final class Arrival {
     private final List<Sha256> digests = new ArrayList<>();
 
     private volatile long verifiedBytes;
+    /** The bytes of an upload that its origin is known to have. */
+    private volatile long offeredBytes;
     /** Counts how often the file was truncated, because bytes that were read meanwhile may belong to either content. */
     private volatile int truncations;
 
     private volatile boolean isClosed;
+    private volatile boolean isComplete;
     private volatile boolean isDoubted;
     private volatile boolean hadReader;
     private final AtomicReference<CompletableFuture<Void>> nextChange =
@@ -92,6 +95,16 @@ public final class Arrival {
         return verifiedBytes;
     }
 
+    /** Records that the origin of this upload has at least {@code bytes}. */
+    public synchronized void offered(long bytes) {
+        offeredBytes = Math.max(offeredBytes, bytes);
+    }
+
+    /** Returns true if the client of this upload may not have sent the bytes before {@code offset} yet. */
+    public boolean dependsOnClient(long offset) {
+        return sizeBytes == UNKNOWN_SIZE && offset > Math.max(verifiedBytes, offeredBytes);
+    }
+
     /** Withdraws all bytes. Call this before the file is truncated. */
     public synchronized void withdraw() {
         truncations++;
@@ -104,6 +117,12 @@ public final class Arrival {
     public void close() {
         isClosed = true;
         changed();
+    }
+
+    /** Closes an upload whose file will not change any more, so that its readers may still read the verified bytes. */
+    public void complete() {
+        isComplete = true;
+        close();
     }
 
     /** Returns true once the partial file is closed. It may be a kept file then. */
@@ -157,9 +176,11 @@ public final class Arrival {
             return Arrival.this;
         }
 
-        /** Returns true if the bytes were withdrawn, or if the rest will not come. */
+        /** Returns true if the bytes were withdrawn, or if the file was closed before it was complete. */
         public boolean isBroken() {
-            return isDoubted || truncations != truncationsBefore || (isClosed && verifiedBytes < sizeBytes);
+            return isDoubted
+                    || truncations != truncationsBefore
+                    || (isClosed && !isComplete && verifiedBytes < sizeBytes);
         }
 
         /**

@@ -168,7 +168,8 @@ final class FetchRun {
         this.config = config;
         this.incoming = incoming;
         this.waiting = waiting;
-        this.plan = new RangePlan(files, requestBytes);
+        // A prefetch bounds its memory itself, by the end that it names.
+        this.plan = new RangePlan(files, isUpload() ? Protocol.MAX_RESPONSE_BYTES : requestBytes);
     }
 
     /**
@@ -393,13 +394,16 @@ final class FetchRun {
         request.restartTimeouts();
     }
 
+    private boolean isUpload() {
+        return files.get(0).entry().sizeBytes() == Arrival.UNKNOWN_SIZE;
+    }
+
     private Lane lane(Request request) {
         if (stripes != null) {
             return Lane.BULK;
         }
         // Uploads often arrive in single chunks, which would delay small puts on their connection.
-        boolean isUpload = files.get(0).entry().sizeBytes() == Arrival.UNKNOWN_SIZE;
-        if (!isUpload && sessions.lane(firstPeer, request.outstandingBytes, waiting.nanoTime()) == Lane.SMALL) {
+        if (!isUpload() && sessions.lane(firstPeer, request.outstandingBytes, waiting.nanoTime()) == Lane.SMALL) {
             return Lane.SMALL;
         }
         long overtakenBytes = Math.max(MIN_OVERTAKEN_BYTES, OVERTAKING_FACTOR * bytes());

@@ -171,7 +171,7 @@ final class HoldRequests {
             boolean canApplyFilter = !item.file.isUpload() || parts.selection().canJudge(item.entry);
             item.response = canApplyFilter && willKeep(item.entry) ? null : HoldAnswer.NOT_WANTED;
             if (item.file.isUpload() && item.isOpen()) {
-                item.response = owner.call(() -> pulls.prefetches.onOffered(item.entry, item.file.sizeBytes()));
+                item.response = owner.call(() -> pulls.prefetches.onOffered(item.entry, item.file));
             }
         }
         items.stream()

@@ -52,6 +52,8 @@ final class FileSender {
      * timeout, which is a minute by default.
      */
     private static final Duration CHUNK_TIMEOUT = Duration.ofSeconds(50);
+    /** A request that is ahead of an upload's client ends after this time without a sign of life. */
+    private static final Duration CLIENT_TIMEOUT = Duration.ofSeconds(1);
     /** A change of the chain's order causes no event. */
     private static final Duration ORDER_POLL = Duration.ofMillis(500);
     /** The end of a direct write causes no event. */
@@ -149,7 +151,7 @@ final class FileSender {
                                     : RefusalCode.BAD_OFFSET;
                         }
                     }
-                    await(arrival, arrival::isClosed, RELAY_TIMEOUT);
+                    await(arrival, 0, arrival::isClosed, RELAY_TIMEOUT);
                 }
                 // An arrival may have become a kept file meanwhile.
                 opening = files.open(wanted.path(), wanted.sha256(), wanted.sizeBytes());
@@ -230,7 +232,11 @@ final class FileSender {
     private @Nullable Sha256 awaitVerified(NodeId peer, Arrival.Reader file, long offset)
             throws IOException, StorageException {
         Arrival arrival = file.arrival();
-        await(arrival, () -> file.isBroken() || file.verifiedBytes() >= offset || !arrival.isFor(peer), ORDER_POLL);
+        await(
+                arrival,
+                offset,
+                () -> file.isBroken() || arrival.isClosed() || file.verifiedBytes() >= offset || !arrival.isFor(peer),
+                ORDER_POLL);
         return file.digestUpTo(offset);
     }
 
@@ -241,6 +247,7 @@ final class FileSender {
     private boolean awaitWritten(Arrival.Reader file, ByteBuffer data, long at) throws IOException, StorageException {
         await(
                 file.arrival(),
+                at,
                 () -> {
                     int read = 1;
                     while (data.hasRemaining() && read > 0) {
@@ -259,18 +266,24 @@ final class FileSender {
 
     /**
      * Checks {@code condition} after each change of the file and after {@code maxPause}, until it holds or the relay
-     * times out.
+     * times out. The timeout depends on the bytes before {@code offset}, which the caller needs.
      */
-    private void await(Arrival file, Condition condition, Duration maxPause) throws IOException, StorageException {
+    private void await(Arrival file, long offset, Condition condition, Duration maxPause)
+            throws IOException, StorageException {
         Deadline idle = new Deadline(scheduler, RELAY_TIMEOUT);
+        Deadline client = new Deadline(scheduler, CLIENT_TIMEOUT);
         Deadline chunk = new Deadline(scheduler, CHUNK_TIMEOUT);
         for (var change = file.nextChange();
                 !condition.holds() && !idle.isOver() && !chunk.isOver();
                 change = file.nextChange()) {
+            if (client.isOver() && file.dependsOnClient(offset)) {
+                return;
+            }
             long verifiedBefore = file.verifiedBytes();
             try {
                 if (scheduler.await(change, maxPause)) {
                     idle = new Deadline(scheduler, RELAY_TIMEOUT);
+                    client = new Deadline(scheduler, CLIENT_TIMEOUT);
                 }
                 if (file.verifiedBytes() > verifiedBefore) {
                     chunk = new Deadline(scheduler, CHUNK_TIMEOUT);

@@ -234,11 +234,11 @@ final class Puts {
             ended = true;
             reserved.close();
             Arrival upload = uploadId == null ? null : uploads.remove(uploadId);
-            if (upload != null) {
+            if (upload != null && isAbandoned) {
                 upload.close();
-                if (isAbandoned) {
-                    upload.withdraw();
-                }
+                upload.withdraw();
+            } else if (upload != null) {
+                upload.complete();
             }
         }
 

@@ -9,6 +9,7 @@ import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Arrival;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.store.PutFile;
 import io.filereplication.store.Store;
@@ -28,9 +29,14 @@ final class ForwarderTest {
     private static final NodeId SELF = NodeId.of("a");
     private static final NodeId VOTER = NodeId.of("b");
     private static final FilePath PATH = FilePath.of("file");
+    private static final int CHUNKS = 20;
+    private static final Duration QUICK = Duration.ofMillis(50);
 
     private final ManualScheduler time = new ManualScheduler();
     private final List<Long> offeredChunks = new ArrayList<>();
+    private final List<Long> expectedChunks = new ArrayList<>();
+    /** By default, the voter ignores the expected size. */
+    private HoldAnswer response = HoldAnswer.fetching(0);
 
     @AutoClose
     private final Store store = new StoreFixture().start(new MemoryDisk());
@@ -40,14 +46,15 @@ final class ForwarderTest {
 
     ForwarderTest() throws StorageException {
         new Forwarder(SELF, () -> Set.of(SELF, VOTER), this::hold, time, 1)
-                .forward(file, PATH, Attributes.NONE, () -> false);
+                .forward(file, PATH, (long) CHUNKS * PrefixDigests.CHUNK_BYTES, Attributes.NONE, () -> false);
         time.advance(Duration.ofSeconds(1));
     }
 
     private List<HoldAnswer> hold(NodeId voter, List<FileToHold> offers) {
         assertThat(voter).isEqualTo(VOTER);
         offers.forEach(offer -> offeredChunks.add(offer.sizeBytes() / PrefixDigests.CHUNK_BYTES));
-        return Collections.nCopies(offers.size(), HoldAnswer.fetching(0));
+        offers.forEach(offer -> expectedChunks.add(offer.expectedBytes() / PrefixDigests.CHUNK_BYTES));
+        return Collections.nCopies(offers.size(), response);
     }
 
     private void sendChunks(int count, Duration interval) throws StorageException {
@@ -72,5 +79,49 @@ final class ForwarderTest {
         sendChunks(1, Duration.ZERO);
 
         assertThat(offeredChunks).containsExactly(1L, 2L, 3L);
+        assertThat(expectedChunks).containsOnly(0L);
+    }
+
+    @Test
+    void aQuickClientIsOfferedAheadOnceAndAgainAfterAPause() throws Exception {
+        response = HoldAnswer.prefetching(0);
+        sendChunks(8, QUICK);
+        time.advance(Duration.ofMillis(500));
+        sendChunks(8, QUICK);
+
+        assertThat(offeredChunks).containsExactly(1L, 2L, 9L, 10L);
+        assertThat(expectedChunks).containsExactly(0L, 20L, 0L, 20L);
+    }
+
+    @Test
+    void theRepeatedOfferOfAPausedClientIsNotAhead() throws Exception {
+        response = HoldAnswer.prefetching(0);
+        sendChunks(3, QUICK);
+        time.advance(Forwarder.REPEAT);
+        time.runAll();
+
+        assertThat(offeredChunks).containsExactly(1L, 2L, 3L);
+        assertThat(expectedChunks).containsExactly(0L, 20L, 0L);
+    }
+
+    @Test
+    void aBusyVoterGetsTheOfferAgainWithTheNextChunk() throws Exception {
+        response = HoldAnswer.prefetching(0);
+        sendChunks(1, QUICK);
+        response = HoldAnswer.BUSY;
+        sendChunks(1, QUICK);
+        response = HoldAnswer.prefetching(0);
+        sendChunks(4, QUICK);
+
+        assertThat(offeredChunks).containsExactly(1L, 2L, 3L);
+    }
+
+    @Test
+    void aSourceThatOutgrowsItsSizeIsOfferedWithoutOne() throws Exception {
+        response = HoldAnswer.prefetching(0);
+        sendChunks(CHUNKS + 1, QUICK);
+
+        assertThat(offeredChunks).containsExactly(1L, 2L, 21L);
+        assertThat(expectedChunks).endsWith(Arrival.UNKNOWN_SIZE / PrefixDigests.CHUNK_BYTES);
     }
 }

@@ -114,7 +114,7 @@ class FlippedBitsTest {
         ByteBuffer bytes = ByteBuffer.wrap(Wired.bytes(FILE_BYTES, 42));
         Attributes attributes = Attributes.of(Map.of("key", "value"));
         return new FileToHold(
-                FilePath.of("a"), Wired.sha256(3), FILE_BYTES, attributes, true, false, Instant.EPOCH, bytes);
+                FilePath.of("a"), Wired.sha256(3), FILE_BYTES, attributes, true, false, 0, Instant.EPOCH, bytes);
     }
 
     private static void acknowledge(ResponseSealer sealer, ByteBuffer out) {
