@@ -19,6 +19,7 @@ import java.util.concurrent.RejectedExecutionException;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.server.api.DataStreamApi;
+import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslHandler;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -127,6 +128,13 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
         }
     }
 
+    /** By default, each TLS record of 16 KiB gets a buffer, a promise and a pass through the pipeline. */
+    private static void encryptAtOnce(@Nullable SslHandler tls) {
+        if (tls != null) {
+            tls.setWrapDataSize(0);
+        }
+    }
+
     /** {@code ReadStream.write} sends the whole buffer as one message, and does not change its position. */
     static AnswerChannel channel(WritableByteChannel stream) {
         return new AnswerChannel() {
@@ -141,7 +149,10 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
             public void send(ByteBuffer message) throws IOException {
                 int length = message.remaining();
                 if (length >= RelayPacer.MIN_MESSAGE_BYTES) {
-                    PendingWrites.withConnection(stream, socket -> PacedSocket.beforeSend(socket, length, isRelayed));
+                    PendingWrites.withConnection(stream, socket -> {
+                        PacedSocket.beforeSend(socket, length, isRelayed);
+                        encryptAtOnce(socket.pipeline().get(SslHandler.class));
+                    });
                 }
                 isRelayed = false;
                 int written = stream.write(message);
