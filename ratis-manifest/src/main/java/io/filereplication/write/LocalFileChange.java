@@ -40,8 +40,6 @@ final class LocalFileChange extends ChangeDraft {
     private static final int COPY_BYTES = 256 << 10;
     private static final int MAX_OPEN_FILES = 32;
     private static final int MIN_COPY_BYTES = 8 * 1024;
-    /** A larger file is sent only after it was copied, because forwarding it is slower on a fast network. */
-    private static final long MAX_FORWARDED_FILE_BYTES = 64L << 20;
 
     private static final Duration RECIPE_TIMEOUT = Duration.ofSeconds(5);
 
@@ -89,9 +87,7 @@ final class LocalFileChange extends ChangeDraft {
         requireNew(path, attributes);
         beforeNextFile();
         try (PutFile file = beginPut(path, source.sizeHint())) {
-            if (source.sizeHint() <= MAX_FORWARDED_FILE_BYTES) {
-                forwardIfLarge(file, path, source.sizeHint(), attributes);
-            }
+            forwardIfLarge(file, path, source.sizeHint(), attributes);
             // On the heap, because only a collection would free a direct buffer. A short stream needs no large one.
             ByteBuffer buffer = ByteBuffer.allocate(MIN_COPY_BYTES);
             long copied = 0;
