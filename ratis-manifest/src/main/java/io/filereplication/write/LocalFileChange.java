@@ -25,6 +25,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -52,6 +53,8 @@ final class LocalFileChange extends ChangeDraft {
     private final LocalCommit commit;
     /** Put files whose bytes are not synced yet. Each has a file descriptor. */
     private final List<PendingFile> open = new ArrayList<>();
+    /** A change takes at most one worker for {@link #syncEarly}. */
+    private final AtomicBoolean isSyncing = new AtomicBoolean();
 
     LocalFileChange(PendingCalls pending, WriteOrder order, LocalNode node, Combiner combiner) {
         super(node.writer().settings());
@@ -171,6 +174,7 @@ final class LocalFileChange extends ChangeDraft {
      */
     private void beforeNextFile() throws StorageException {
         if (open.size() < MAX_OPEN_FILES) {
+            syncEarly();
             return;
         }
         node.scheduler().forEach(open, PendingFile::syncBytes);
@@ -184,6 +188,26 @@ final class LocalFileChange extends ChangeDraft {
             }
         }
         open.clear();
+    }
+
+    /**
+     * Syncs the large open files while the next ones are copied. Nothing waits for this worker, because the change
+     * syncs each file again, which also reports a failure.
+     */
+    private void syncEarly() {
+        List<PendingFile> large = open.stream()
+                .filter(file -> file.sizeBytes() > PrefixDigests.CHUNK_BYTES)
+                .toList();
+        if (large.isEmpty() || isSyncing.getAndSet(true)) {
+            return;
+        }
+        Runnable sync = () -> {
+            large.forEach(PendingFile::syncBytes);
+            isSyncing.set(false);
+        };
+        if (!node.scheduler().tryExecute(sync)) {
+            isSyncing.set(false);
+        }
     }
 
     /**

@@ -638,6 +638,44 @@ final class FileChangeTest {
         assertThat(node.kept()).isEmpty();
     }
 
+    /** Puts a large file at {@link #A}, and then a small one at {@link #B}. */
+    private FileChange putLargeAndSmall() throws Exception {
+        InputStream large = new ByteArrayInputStream(new byte[SOURCE_BYTES]);
+        return put(node.files.change().put(A, Channels.newChannel(large), Attributes.NONE), B, "1");
+    }
+
+    @Test
+    void aLargeFileIsSyncedWhileTheNextOnesAreCopied() throws Exception {
+        try (FileChange change = putLargeAndSmall()) {
+            assertThat(node.storage.ownNames("kept")).isEmpty();
+            node.time.runReady();
+
+            assertThat(node.storage.ownNames("kept")).hasSize(1);
+            assertThat(commit(change).join()).hasSize(2);
+        }
+    }
+
+    @Test
+    void aFailedEarlyFsyncFailsTheWholeChange() throws Exception {
+        try (FileChange change = putLargeAndSmall()) {
+            node.storage.failWhen(StorageException.Kind.FAILED, "sync .filereplication/partial/put-1"::equals);
+            node.time.runReady();
+            node.storage.failWhen(StorageException.Kind.FAILED, step -> false);
+
+            assertThat(commit(change)).isCompletedExceptionally();
+        }
+        assertThat(node.files.list("", null, 100)).isEmpty();
+        assertThat(node.kept()).isEmpty();
+    }
+
+    @Test
+    void anEarlyFsyncKeepsNothingOfAClosedChange() throws Exception {
+        putLargeAndSmall().close();
+        node.time.runReady();
+
+        assertThat(node.kept()).isEmpty();
+    }
+
     @Test
     void aChangeRejectsDuplicatePathsAndUseAfterItsCommit() throws Exception {
         try (FileChange change = put(node.files.change(), A, "1")) {

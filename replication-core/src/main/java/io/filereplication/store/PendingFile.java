@@ -17,7 +17,8 @@ public interface PendingFile extends AutoCloseable {
 
     /**
      * Fsyncs the file and closes its descriptor, which is the first half of {@link #sync}. Several files can then share
-     * the second half, the fsync of their directory. Blocks. A failure is reported by {@link #sync}.
+     * the second half, the fsync of their directory. Blocks. A failure is reported by {@link #sync}. Another thread may
+     * call this at any time, and it has no effect on a closed file.
      *
      * @return false after a failure
      */

@@ -33,6 +33,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.Lock;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -316,6 +317,8 @@ final class Puts {
         /** The durable file in {@code kept/}; null until {@link #syncBytes} has succeeded. */
         private volatile @Nullable PendingFile synced;
 
+        /** Held while the bytes are synced or the file is closed, because a worker may do the former. */
+        private final Lock lock = parts.host().scheduler().newLock();
         /** The value of {@link KeptFiles#lastChange} after the file was renamed into {@code kept/}. */
         private long nameChange;
 
@@ -331,9 +334,15 @@ final class Puts {
 
         @Override
         public boolean syncBytes() {
-            if (isOver) {
-                return synced != null;
+            lock.lock();
+            try {
+                return isOver ? synced != null : syncAndKeep();
+            } finally {
+                lock.unlock();
             }
+        }
+
+        private boolean syncAndKeep() {
             String keptName = Names.of(path, content.whole());
             try {
                 FileStamp stamp = out.sync();
@@ -381,13 +390,22 @@ final class Puts {
          * first one lost data.
          */
         private void fail(StorageException cause) {
-            close();
+            release();
             synced = null;
             failure = cause;
         }
 
         @Override
         public void close() {
+            lock.lock();
+            try {
+                release();
+            } finally {
+                lock.unlock();
+            }
+        }
+
+        private void release() {
             PendingFile file = synced;
             if (file != null) {
                 file.close();

@@ -21,9 +21,14 @@ import java.nio.file.AccessDeniedException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -32,8 +37,10 @@ import org.jspecify.annotations.Nullable;
  * target lacks. A file that cannot be written is named, and the others follow.
  */
 final class TreeDownload {
-    /** Files are synced together, which saves journal commits, at the end of a page or after this many bytes. */
+    /** Files are renamed together, which saves journal commits, at the end of a page or after this many bytes. */
     private static final long BATCH_BYTES = 64L << 20;
+
+    private static final int SYNC_THREADS = 8;
 
     private final ControlCommand command;
     private final ControlClient client;
@@ -45,6 +52,11 @@ final class TreeDownload {
     private final Deque<FileEntry> requested = new ArrayDeque<>();
     /** The files that have no name yet. Only the last one can be incomplete. */
     private final Deque<Arriving> batch = new ArrayDeque<>();
+
+    /** The fsyncs of the batch's complete files, which run while the next files arrive. */
+    private final List<Future<?>> syncs = new ArrayList<>();
+
+    private final ExecutorService syncing = Executors.newFixedThreadPool(SYNC_THREADS);
 
     private @Nullable TargetTree target;
     private long totalBytes;
@@ -81,6 +93,7 @@ final class TreeDownload {
         try {
             totals = client.run(request, this::accept).getTotalsMap();
         } finally {
+            syncing.shutdownNow();
             batch.stream().map(Arriving::file).filter(file -> file != null).forEach(Closer::closeQuietly);
         }
         progress.close();
@@ -164,6 +177,13 @@ final class TreeDownload {
         advance(data.size());
         batchBytes += data.size();
         boolean isComplete = last.reception().receivedBytes() >= last.entry().sizeBytes();
+        TargetFile file = last.file();
+        if (isComplete && file != null) {
+            syncs.add(syncing.submit(() -> {
+                file.sync();
+                return file;
+            }));
+        }
         if (isComplete && (requested.isEmpty() || batchBytes >= BATCH_BYTES)) {
             batchBytes = 0;
             publishBatch();
@@ -175,18 +195,18 @@ final class TreeDownload {
         progress.show("getting", doneBytes, totalBytes, true);
     }
 
-    /**
-     * Syncs all files before the first rename, because each rename would make the next sync commit the journal again.
-     */
+    /** Waits for all fsyncs before the first rename, which would make the next fsync commit the journal again. */
     private void publishBatch() throws CommandFailure {
         try {
-            for (Arriving each : batch) {
-                if (each.file() != null) {
-                    each.file().sync();
-                }
+            for (Future<?> sync : syncs) {
+                sync.get();
             }
-        } catch (IOException e) {
-            throw ExitCode.FAILED.because("The target cannot be written: " + reason(e), e);
+            syncs.clear();
+        } catch (ExecutionException e) {
+            throw ExitCode.FAILED.because("The target cannot be written: " + Reasons.ofRoot(e), e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw ExitCode.FAILED.because("The command was interrupted", e);
         }
         for (Arriving each = batch.poll(); each != null; each = batch.poll()) {
             FileEntry entry = each.entry();
