@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.LongPredicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The benchmark {@code s3}: the same requests against three nodes of ours and of other stores, in turns. A store that
@@ -31,7 +32,11 @@ final class S3Benchmark {
     /** The compiler needs about five large puts, so the warm figure is that of the next one. */
     private static final int WARM_LARGE_PUT = 6;
 
+    /** Three nodes store an object, and its parts too. */
+    private static final int COPIES_IN_MEMORY = 6;
+
     private static final Duration COLD_TIME = Duration.ofMinutes(1);
+    private static final String CPU_PER_GIB = "s/GiB";
 
     private final Workspace workspace;
     private final Report report;
@@ -45,6 +50,8 @@ final class S3Benchmark {
     private final Set<Store> notDurable = EnumSet.noneOf(Store.class);
 
     private int turn;
+    /** That of the current turn; null if no row writes large objects. */
+    private @Nullable WriteFloor floor;
 
     private record Name(String name, String unit, String goal) {}
 
@@ -70,6 +77,10 @@ final class S3Benchmark {
             this.divisor = divisor;
             this.goal = goal;
         }
+
+        boolean countsBytes() {
+            return unit.equals("MB");
+        }
     }
 
     /** Returns the amount of work that it did. */
@@ -84,7 +95,12 @@ final class S3Benchmark {
         long run(LongPredicate goesOn) throws IOException, InterruptedException;
     }
 
-    private record Cost(long amount, double seconds, double cpuSeconds) {}
+    private record Cost(long amount, double seconds, double cpuSeconds) {
+        /** For an amount of bytes. */
+        double cpuSecondsPerGib() {
+            return cpuSeconds * (1 << 30) / amount;
+        }
+    }
 
     S3Benchmark(Workspace workspace, Report report, S3BenchmarkSettings settings) {
         this.workspace = workspace;
@@ -96,6 +112,9 @@ final class S3Benchmark {
         report.describe(settings.toString());
         for (turn = 0; turn < settings.turns(); turn++) {
             speeds.clear();
+            if (has(Row.LARGE, Row.PARTS)) {
+                measureFloor();
+            }
             for (Store store : settings.stores()) {
                 run(store);
             }
@@ -105,6 +124,12 @@ final class S3Benchmark {
         if (has(Row.HEAP) && settings.stores().contains(Store.FR)) {
             smallHeap();
         }
+    }
+
+    private void measureFloor() throws Exception {
+        floor = WriteFloor.measure(workspace.onDisk("floor"));
+        collect("put_large_floor_cpu", CPU_PER_GIB, "", floor.ofPut());
+        collect("put_parts_floor_cpu", CPU_PER_GIB, "", floor.ofParts());
     }
 
     private void run(Store store) throws Exception {
@@ -173,8 +198,18 @@ final class S3Benchmark {
 
     /** The processor time includes the work that the servers do after their replies. */
     private Cost cost(S3Servers servers, Work work) throws Exception {
+        return cost(servers, 0, work);
+    }
+
+    /** Like {@link #cost(S3Servers, Work)}, for the write of a large object, whose memory is touched first. */
+    private Cost costOfLargeWrite(S3Servers servers, Work write) throws Exception {
+        return cost(servers, COPIES_IN_MEMORY * settings.largeBytes(), write);
+    }
+
+    private Cost cost(S3Servers servers, long memoryBytes, Work work) throws Exception {
         servers.settle();
         Runs<Cost> runs = Runs.of(1, 1, () -> {
+            Taken.takeMemory(memoryBytes);
             double cpuSeconds = servers.cpuSeconds();
             long begun = System.nanoTime();
             long amount = work.run();
@@ -287,7 +322,7 @@ final class S3Benchmark {
             S3Content content = S3Content.fresh(settings.largeBytes());
             String target = BUCKET + "/large";
             if (has(Row.LARGE, Row.RANGES)) {
-                Cost put = cost(servers, () -> workload.put(content, target));
+                Cost put = costOfLargeWrite(servers, () -> workload.put(content, target));
                 // Verifies the put, and fills the caches of each store.
                 workload.get(1, content, target);
                 if (has(Row.LARGE)) {
@@ -334,7 +369,7 @@ final class S3Benchmark {
 
         /** Adds the figure of a write after another server has returned its bytes. */
         private void addVerified(Figure figure, S3Content content, String target, Work write) throws Exception {
-            Cost cost = cost(servers, write);
+            Cost cost = costOfLargeWrite(servers, write);
             workload.get(1, content, target);
             add(figure, cost);
         }
@@ -348,7 +383,24 @@ final class S3Benchmark {
             double amount = cost.amount() / figure.divisor;
             speeds.computeIfAbsent(figure, _ -> new EnumMap<>(Store.class)).put(store, amount / cost.seconds());
             collect(name, figure.unit + "/s", "", amount / cost.seconds());
-            collect(name + "_cpu", "us/" + figure.unit, "", cost.cpuSeconds() * 1e6 / amount);
+            if (figure.countsBytes()) {
+                collect(name + "_cpu", CPU_PER_GIB, "", cost.cpuSecondsPerGib());
+            } else {
+                collect(name + "_cpu", "us/" + figure.unit, "", cost.cpuSeconds() * 1e6 / amount);
+            }
+            if (store == Store.FR) {
+                compareWithFloor(figure, cost);
+            }
+        }
+
+        private void compareWithFloor(Figure figure, Cost cost) {
+            String name = name(figure) + "_cpu_vs_floor";
+            if (floor != null && (figure == Figure.PUT_LARGE || figure == Figure.PUT_LARGE_WARM)) {
+                String goal = figure == Figure.PUT_LARGE_WARM ? "<= 1.4" : "";
+                collect(name, "ratio", goal, cost.cpuSecondsPerGib() / floor.ofPut());
+            } else if (floor != null && figure == Figure.PUT_PARTS) {
+                collect(name, "ratio", "<= 2", cost.cpuSecondsPerGib() / floor.ofParts());
+            }
         }
     }
 }

@@ -55,7 +55,7 @@ record Taken(double seconds, double cpuSeconds) {
      * machine returns free memory to its host after about two seconds. Faulting it in again can take longer than the
      * transfer itself, and would hit a random run.
      */
-    private static void takeMemory(long bytes) throws IOException {
+    static void takeMemory(long bytes) throws IOException {
         if (!Files.isWritable(Workspace.TMPFS)) {
             return;
         }
@@ -63,7 +63,9 @@ record Taken(double seconds, double cpuSeconds) {
         byte[] piece = new byte[PIECE_BYTES];
         // Java deletes the name as soon as the file is open.
         try (OutputStream out = Files.newOutputStream(file, StandardOpenOption.DELETE_ON_CLOSE)) {
-            for (long left = bytes; left > 0; left -= piece.length) {
+            for (long left = Math.min(bytes, Files.getFileStore(Workspace.TMPFS).getUsableSpace() / 2);
+                    left > 0;
+                    left -= piece.length) {
                 out.write(piece);
             }
         }
