@@ -19,9 +19,10 @@ record DirectMemory(long budgetBytes, int readBytes) {
     private static final AtomicLong NEXT_WARNING_NANOS = new AtomicLong(System.nanoTime());
     private static final Logger LOG = LoggerFactory.getLogger(DirectMemory.class);
 
-    /** Larger reads save processor time, but the reads of all connections must fit into half of the limit. */
+    /** Larger reads save processor time, but the reads of all connections must fit into half of the spare memory. */
     static DirectMemory fitting(long limitBytes) {
-        long shareBytes = Long.highestOneBit(limitBytes / 2 / Connection.Limits.DEFAULT.connections());
+        long spareBytes = Math.max(0, limitBytes - FULL_BYTES);
+        long shareBytes = Long.highestOneBit(spareBytes / 2 / Connection.Limits.DEFAULT.connections());
         return limitBytes >= FULL_BYTES
                 ? new DirectMemory(32 << 20, Math.clamp(shareBytes, 64 << 10, 256 << 10))
                 : new DirectMemory(limitBytes / 16, 16 << 10);

@@ -10,7 +10,15 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 final class DirectMemoryTest {
     @ParameterizedTest
-    @CsvSource({"64, 4, 16", "272, 17, 16", "274, 32, 64", "512, 32, 128", "1024, 32, 256", "65536, 32, 256"})
+    @CsvSource({
+        "64, 4, 16",
+        "272, 17, 16",
+        "274, 32, 64",
+        "512, 32, 64",
+        "1024, 32, 128",
+        "1298, 32, 256",
+        "65536, 32, 256"
+    })
     void theEndpointReducesItsBuffersWhenTheNodeDoes(long limitMib, long budgetMib, int readKib) {
         assertThat(DirectMemory.fitting(limitMib << 20)).isEqualTo(new DirectMemory(budgetMib << 20, readKib << 10));
         assertThat(BufferLimits.fitting(limitMib << 20).equals(BufferLimits.FULL))
