@@ -82,7 +82,7 @@ public final class Summary {
                                             .toList()));
         }
         closedApplication = own != null && own.phase() == Replica.Phase.CLOSED && !mayBeRemoved(facts, own)
-                ? Optional.of(closed(facts, own))
+                ? Optional.of(closed(facts))
                 : Optional.empty();
     }
 
@@ -136,13 +136,10 @@ public final class Summary {
         return Trail.ids(own.members().listeners()).contains(facts.self());
     }
 
-    private static Problem closed(Facts facts, Replica closed) {
-        String wayOut = closed.role() == RaftPeerRole.CANDIDATE && isListener(facts, closed)
-                ? "The server is a listener, but was not started as one: restart it with a group that lists it with"
-                        + " setStartupRole(RaftPeerRole.LISTENER)"
-                : "Find the cause in this server's log, fix it, and restart the server";
+    private static Problem closed(Facts facts) {
         return Code.APPLICATION_GROUP_CLOSED.problem("Ratis has closed the application's " + facts.id()
-                + " on this server, so its state machine gets no more entries. " + wayOut);
+                + " on this server, so its state machine gets no more entries. Find the cause in this server's log,"
+                + " fix it, and restart the server");
     }
 
     /** Returns false from about a second after the application has removed its group. */

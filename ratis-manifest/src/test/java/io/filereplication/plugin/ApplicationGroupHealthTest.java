@@ -96,6 +96,11 @@ class ApplicationGroupHealthTest {
                         new SetConfigurationRequest(ClientId.randomId(), n1.id(), id, 0, peersOf(n1, n2)));
 
         await().atMost(TIMEOUT).untilAsserted(() -> assertThat(codes(n2)).contains(CLOSED));
+        await().atMost(TIMEOUT).untilAsserted(() -> {
+            Said status = checkStatus(n2);
+            assertThat(status.out()).contains(CLOSED);
+            assertThat(status.code()).isNotZero();
+        });
     }
 
     @Test
@@ -112,7 +117,7 @@ class ApplicationGroupHealthTest {
     }
 
     @Test
-    void aReadReplicaThatListsItselfSurvivesAnElectionAndOneWithoutPeersIsReported() throws Exception {
+    void aReadReplicaSurvivesAnElectionEvenIfItStartedWithoutPeers() throws Exception {
         start(n1, n1);
         awaitPutOn(n1, "first");
         start(n2, n2.asListener());
@@ -127,24 +132,23 @@ class ApplicationGroupHealthTest {
         awaitWriteOn(n2);
         await().atMost(TIMEOUT).until(() -> own(n3).getCurrentTerm() == own(n1).getCurrentTerm());
         cluster.stop(n1);
-        await().atMost(TIMEOUT).untilAsserted(() -> assertThat(codes(n3)).contains(CLOSED));
+        await().atMost(TIMEOUT).until(() -> codes(n3).contains("no_leader"));
+        long downSince = System.nanoTime();
+        long timerNanos =
+                2L * cluster.server(n3).server().getDivision(id).properties().maxRpcTimeoutMs() * 1_000_000;
+        await().atMost(TIMEOUT).until(() -> System.nanoTime() - downSince > timerNanos);
         start(n1, n1);
 
         awaitWriteOn(n2);
-        awaitPutOn(n2, "after");
-        assertThat(own(n2).isListener()).isTrue();
-        assertThat(codes(n2)).doesNotContain(CLOSED);
-        await().atMost(TIMEOUT).untilAsserted(() -> {
-            Said status = checkStatus();
-            assertThat(status.out()).contains(CLOSED);
-            assertThat(status.code()).isNotZero();
-        });
-
-        // The runbook's repair.
-        cluster.stop(n3);
-        start(n3, n3.asListener());
         awaitWriteOn(n3);
-        await().atMost(TIMEOUT).untilAsserted(() -> checkStatus().succeeds());
+        awaitPutOn(n3, "after");
+        assertThat(own(n2).isListener()).isTrue();
+        assertThat(log.toString(UTF_8)).doesNotContain(CLOSED);
+
+        cluster.stop(n3);
+        start(n3);
+        awaitWriteOn(n3);
+        await().atMost(TIMEOUT).untilAsserted(() -> checkStatus(n1).succeeds());
     }
 
     @Test
@@ -202,9 +206,10 @@ class ApplicationGroupHealthTest {
                 .toList();
     }
 
-    private Said checkStatus() {
+    private Said checkStatus(EmbeddedMember member) {
         return Said.run(
-                "", List.of("status", "--check", "--json", "--dir", n1.data().toString()));
+                "",
+                List.of("status", "--check", "--json", "--dir", member.data().toString()));
     }
 
     private void setMembers(List<RaftPeer> voters, List<RaftPeer> listeners) throws IOException {
