@@ -13,12 +13,15 @@ import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.disk.DirectoryLock;
 import io.filereplication.log.Reasons;
+import io.filereplication.time.Deadline;
 import io.filereplication.time.Ticker;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -26,6 +29,7 @@ import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -63,6 +67,8 @@ public final class OneWriter<E> implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(OneWriter.class);
     private static final String ADDRESS = "address";
     private static final long POLL_MILLIS = 100;
+    /** The callers of a slow checkpoint need no more time to return than those of a fast one. */
+    private static final Duration MAX_GATHERING = Duration.ofMillis(50);
 
     /**
      * Tells the writer how to use an engine. Each method may block.
@@ -153,6 +159,7 @@ public final class OneWriter<E> implements AutoCloseable {
     private final String address;
     private final DirectoryLock lock;
     private final FollowedViews views;
+    private final Ticker clock;
     private final Thread thread;
 
     /** Its monitor also guards {@link #isClosed}, and wakes the thread. */
@@ -163,6 +170,10 @@ public final class OneWriter<E> implements AutoCloseable {
     // Only the thread uses these fields.
     private final FailureStreak streak;
     private @Nullable Tenure<E> tenure;
+    private Gathering next;
+
+    /** A batch begins when this many calls wait, or at the deadline. */
+    private record Gathering(int calls, Deadline deadline) {}
 
     /**
      * Starts the writer of this instance. Does not wait for the engine.
@@ -239,15 +250,17 @@ public final class OneWriter<E> implements AutoCloseable {
         this.address = address;
         this.lock = lock;
         this.views = views;
+        this.clock = clock;
         streak = new FailureStreak(clock);
+        next = new Gathering(0, new Deadline(clock, Duration.ZERO));
         thread =
                 Thread.ofPlatform().name("writer-" + settings.prefix()).daemon().unstarted(this::run);
     }
 
     /**
      * Runs {@code write} on the engine, and returns its result when a checkpoint with it is committed. Writes that wait
-     * meanwhile share the next checkpoint. If this node has just become the leader, the call also waits for the engine
-     * to open.
+     * meanwhile share the next checkpoint. After a shared checkpoint, the next one waits at most 50 ms for its callers
+     * to return. If this node has just become the leader, the call also waits for the engine to open.
      *
      * @throws NotWriterException at once if this node does not lead. The write had no effect
      * @throws UnchangedException if {@code write} has thrown it, after a commit has shown that the engine was current
@@ -343,6 +356,12 @@ public final class OneWriter<E> implements AutoCloseable {
                 if (!isClosed && (waiting.isEmpty() || !canWrite)) {
                     waiting.wait(POLL_MILLIS);
                 }
+                while (!isClosed
+                        && waiting.size() < next.calls()
+                        && !next.deadline().isOver()) {
+                    TimeUnit.NANOSECONDS.timedWait(
+                            waiting, next.deadline().left().toNanos());
+                }
             } catch (InterruptedException _) {
                 // Only close ends this thread.
             }
@@ -391,6 +410,7 @@ public final class OneWriter<E> implements AutoCloseable {
     }
 
     private void writeBatch(Tenure<E> open, List<Call<?>> batch, List<Call<?>> begun) throws Exception {
+        long beginNanos = clock.nanoTime();
         for (Call<?> call : batch) {
             if (withdraw(call)) {
                 begun.add(call);
@@ -406,18 +426,29 @@ public final class OneWriter<E> implements AutoCloseable {
             if (hasChanged) {
                 open.addCheckpoint(change);
             }
-            commit(open, change, begun);
+            commit(open, change, begun, beginNanos);
         }
         if (hasChanged) {
             streak.published();
         }
     }
 
+    /**
+     * Lets the next batch wait for the callers of this one. They would otherwise split into groups that alternate, and
+     * a checkpoint costs far more than a write. Nobody waits after a batch of one caller.
+     */
+    private Gathering gatheringAfter(int callers, Duration took) {
+        Duration timeout = Collections.min(List.of(took.dividedBy(2), MAX_GATHERING));
+        return new Gathering(callers > 1 ? callers + waitingNow().size() : 0, new Deadline(clock, timeout));
+    }
+
     /** Only a failure here can leave the outcome open, whatever a callback has thrown. */
-    private void commit(Tenure<E> open, FileChange change, List<Call<?>> begun) throws Exception {
+    private void commit(Tenure<E> open, FileChange change, List<Call<?>> begun, long beginNanos) throws Exception {
         var _ = Thread.interrupted(); // the engine may have left the flag set
         try {
             open.commit(change);
+            // Counted before the results, because a caller that has returned would count twice.
+            next = gatheringAfter(begun.size(), Duration.ofNanos(clock.nanoTime() - beginNanos));
             begun.forEach(Call::succeed);
         } catch (OutcomeUnknownException e) {
             begun.stream().filter(Call::mayHaveChanged).forEach(call -> call.fail(e));

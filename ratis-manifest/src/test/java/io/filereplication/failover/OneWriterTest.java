@@ -30,6 +30,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -55,6 +56,7 @@ class OneWriterTest {
     };
     private final Journal.Engine engine = new Journal.Engine();
     private final List<OneWriter<Journal>> started = new ArrayList<>();
+    private final AtomicLong nanos = new AtomicLong();
 
     @TempDir
     private Path home;
@@ -228,6 +230,68 @@ class OneWriterTest {
 
         assertThat(List.of(second.get(), third.get())).containsExactly(2, 3);
         assertThat(engine.checkpoints).hasValue(2);
+    }
+
+    /** Each checkpoint takes a minute on a clock that otherwise stands still. */
+    private OneWriter<Journal> startWithSlowCheckpoints() throws StorageException {
+        started.add(OneWriter.start(files, "db/", TOKEN, "a", home.resolve("a"), engine, nanos::get));
+        engine.onCheckpoint = () -> nanos.addAndGet(Duration.ofMinutes(1).toNanos());
+        return started.getLast();
+    }
+
+    /** Lets two callers share a checkpoint, and returns a third call that has arrived during it. */
+    private Caller<Integer> callDuringASharedCheckpoint(OneWriter<Journal> writer) throws Throwable {
+        Journal.Step slow = engine.onCheckpoint;
+        Gate first = holdCheckpoint(writer);
+        engine.onCheckpoint = slow;
+        Gate shared = new Gate();
+        Caller<Integer> second = Caller.of(() -> add(writer, "2"));
+        Caller<Integer> third = Caller.of(() -> writer.write(journal -> {
+            shared.pass();
+            return journal.add("3");
+        }));
+        nanos.addAndGet(Duration.ofMinutes(1).toNanos()); // however slow, a batch of one caller delays nobody
+        first.open();
+        shared.awaitArrival();
+        Caller<Integer> late = Caller.of(() -> add(writer, "4"));
+        shared.open();
+        assertThat(List.of(second.get(), third.get())).containsExactly(2, 3);
+        return late;
+    }
+
+    @Test
+    void theNextCheckpointWaitsForTheCallersOfASharedOne() throws Throwable {
+        OneWriter<Journal> a = startWithSlowCheckpoints();
+        Caller<Integer> late = callDuringASharedCheckpoint(a);
+
+        Caller<Integer> returned = Caller.of(() -> add(a, "5"));
+        int last = add(a, "6");
+
+        assertThat(List.of(late.get(), returned.get(), last)).containsExactly(4, 5, 6);
+        assertThat(engine.checkpoints).hasValue(3);
+    }
+
+    @Test
+    void callersThatDoNotReturnDelayAWriteByAtMost50Milliseconds() throws Throwable {
+        OneWriter<Journal> a = startWithSlowCheckpoints();
+        Caller<Integer> late = callDuringASharedCheckpoint(a);
+
+        nanos.addAndGet(Duration.ofMillis(50).toNanos());
+
+        assertThat(late.get()).isEqualTo(4);
+        assertThat(add(a, "5")).isEqualTo(5);
+    }
+
+    @Test
+    void closeDoesNotWaitForCallersToReturn() throws Throwable {
+        OneWriter<Journal> a = startWithSlowCheckpoints();
+        Caller<Integer> late = callDuringASharedCheckpoint(a);
+
+        a.close();
+
+        assertThatExceptionOfType(ChangeRefusedException.class)
+                .isThrownBy(late::get)
+                .satisfies(failure -> assertThat(failure.reason()).isEqualTo(Reason.CLOSED));
     }
 
     @ParameterizedTest
