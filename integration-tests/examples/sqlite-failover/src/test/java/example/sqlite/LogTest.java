@@ -56,7 +56,7 @@ class LogTest {
         publish("INSERT INTO t VALUES ('c')");
 
         assertThat(names()).hasSize(3);
-        assertThat(lastFile()).hasSize(32 + 2 * (24 + 4096));
+        assertThat(lastFile()).hasSize(32 + 2 * (24 + 1024));
         assertThat(read()).containsExactly("a", "b", "c");
     }
 
@@ -253,7 +253,7 @@ class LogTest {
 
         assertThat(names()).hasSize(3);
         assertThat(read()).containsExactly("a", "b");
-        assertThat(reader.file).hasSize(2 * 4096);
+        assertThat(reader.file).hasSize(2 * 1024);
     }
 
     @Test
