@@ -18,10 +18,8 @@ import java.util.Collections;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
-import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.Callable;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
@@ -37,20 +35,26 @@ import java.util.stream.Stream;
  */
 public final class Benchmark {
     private static final long DATABASE_BYTES = 200_000_000;
+    /** With its share of the index and of the unused space. */
+    private static final int ROW_BYTES = 1_170;
+
     private static final int CLIENTS = 32;
     private static final Duration ROUND = Duration.ofSeconds(20);
-    private static final int TRANSACTIONS_PER_RUN = 100;
+    private static final int WARM_UP_ROUNDS = 3;
+    private static final Duration ONE_CLIENT = Duration.ofSeconds(15);
+    private static final int TRANSACTIONS_PER_RUN = 30;
     private static final int PUTS_PER_RUN = 15;
     private static final List<Integer> DQLITE_WORKERS = List.of(1, 4, CLIENTS);
     private static final int DQLITE_SECONDS = 5;
 
-    private final Cluster cluster = new Cluster(MeasuredServer.class, "-XX:+UseSerialGC");
+    private final Cluster cluster =
+            new Cluster(MeasuredServer.class, "-XX:+UseSerialGC", "-XX:FreqInlineSize=50", "-XX:InlineSmallCode=500");
 
     private Benchmark() throws IOException {}
 
     public static void main(String[] args) throws Exception {
         Locale.setDefault(Locale.ROOT);
-        new Benchmark().run(args.length == 0 ? 2 : Integer.parseInt(args[0]));
+        new Benchmark().run(args.length == 0 ? WARM_UP_ROUNDS : Integer.parseInt(args[0]));
     }
 
     private void run(int warmUpRounds) throws Exception {
@@ -60,20 +64,20 @@ public final class Benchmark {
         for (Member member : cluster.members) {
             member.get("");
         }
-        measure("load");
+        double[] base = measure("load");
         for (int round = 0; round < warmUpRounds; round++) {
-            measure("clients");
+            clients("warm-up");
         }
         double[] one = measure("one-client");
+        // Small logs never outweigh this base, so one of MAX_LOGS + 1 transactions publishes a new one.
+        double meanBytes = (SqliteEngine.MAX_LOGS * one[1] + base[1]) / (SqliteEngine.MAX_LOGS + 1);
         System.out.printf(
-                "bytes on the wire: median %.1f kB, mean %.0f kB with a base of %.0f MB%n",
-                one[0] / 1e3, one[1] / 1e3, one[2] / 1e6);
+                "bytes on the wire: median %.1f kB; mean %.0f kB, computed from %d logs and the %.0f MB that a base of %.0f MB took%n",
+                one[0] / 1e3, meanBytes / 1e3, SqliteEngine.MAX_LOGS, base[1] / 1e6, base[0] / 1e6);
         System.out.printf(
-                "median latency: %.1f ms, %.2f times the %.1f ms of a put of 4 KiB%n", one[3], one[3] / one[4], one[4]);
-        double[] load = measure("clients");
-        System.out.printf(
-                "%d clients: %.0f transactions a second, with %.0f new bases; the longest took %.1f s%n",
-                CLIENTS, load[0], load[1], load[2]);
+                "median latency of %.0f transactions: %.1f ms, %.2f times the %.1f ms of a put of 4 KiB%n",
+                one[4], one[2], one[2] / one[3], one[3]);
+        Round round = clients("measured");
 
         Member writer = writerAmong(cluster.members);
         long killed = System.nanoTime();
@@ -93,8 +97,19 @@ public final class Benchmark {
                     workers, rate, median(millis));
             best = Math.max(best, rate);
         }
-        System.out.printf("our rate is %.2f times dqlite's best%n", load[0] / best);
+        System.out.printf("our rate, %s, is %.2f times dqlite's best%n", round.base(), round.rate() / best);
         Cluster.delete(cluster.directory);
+    }
+
+    private record Round(double rate, String base) {}
+
+    private Round clients(String purpose) throws Exception {
+        double[] figures = measure("clients");
+        Round round = new Round(figures[0], figures[1] == 0 ? "without a new base" : "with a new base");
+        System.out.printf(
+                "%s, %d clients: %.0f transactions a second %s, %.1f in each checkpoint; the longest took %.1f s%n",
+                purpose, CLIENTS, round.rate(), round.base(), figures[2], figures[3]);
+        return round;
     }
 
     private double[] measure(String name) throws Exception {
@@ -180,21 +195,26 @@ public final class Benchmark {
                     request -> Server.respond(request, () -> new Server.Response(200, step.call())));
         }
 
-        /** A page holds three rows. */
+        /** Returns the size of the base, and the bytes on the wire until each server has it. */
         private String load() throws Exception {
-            return "" + server.database.write(Sql.update("""
+            long before = loopbackBytes();
+            server.database.write(Sql.update("""
                     WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d)
                     INSERT INTO entries SELECT lower(hex(randomblob(16))), randomblob(1024) FROM n
-                    """.formatted(DATABASE_BYTES / 4096 * 3)));
+                    """.formatted(DATABASE_BYTES / ROW_BYTES)));
+            awaitAllCopies();
+            return base().sizeBytes() + " " + (loopbackBytes() - before);
         }
 
+        /** Returns the rate, 1 if the base is new, the transactions for each checkpoint, and the longest one. */
         private String clients() throws Exception {
+            awaitAllCopies(); // an earlier base must not slow this round
+            FileEntry base = base();
+            long firstNumber = number(last());
             long start = System.nanoTime();
             List<Double> millis = Collections.synchronizedList(new ArrayList<>());
-            Set<FileEntry> bases = ConcurrentHashMap.newKeySet();
             Callable<Void> client = () -> {
                 while (System.nanoTime() - start < ROUND.toNanos()) {
-                    bases.add(base());
                     millis.add(millisOf(this::transaction));
                 }
                 return null;
@@ -204,44 +224,52 @@ public final class Benchmark {
                     result.get();
                 }
             }
-            bases.add(base());
             double seconds = (System.nanoTime() - start) / 1e9;
-            return millis.size() / seconds + " " + (bases.size() - 1) + " " + Collections.max(millis) / 1e3;
+            return "%s %s %s %s"
+                    .formatted(
+                            millis.size() / seconds,
+                            base().equals(base) ? 0 : 1,
+                            millis.size() / (double) (number(last()) - firstNumber),
+                            Collections.max(millis) / 1e3);
         }
 
         /**
-         * Any {@code MAX_LOGS + 1} small transactions in a row publish one base. The puts take turns with them in runs,
-         * so that the work that follows a transaction rarely delays a put.
+         * Returns the median and the mean bytes of a transaction, its median time and that of a put, and the number of
+         * transactions. The puts take turns with them in runs, so that the work that follows a transaction rarely
+         * delays a put. The mean leaves out a run with a new base, which the caller adds at its true frequency.
          */
         private String oneClient() throws Exception {
             List<Double> bytes = new ArrayList<>();
+            List<Double> meanBytes = new ArrayList<>();
             List<Double> transactions = new ArrayList<>();
             List<Double> puts = new ArrayList<>();
-            long totalBytes = 0;
-            long runStart = loopbackBytes();
-            for (int i = 0; i <= SqliteEngine.MAX_LOGS; i++) {
-                long before = loopbackBytes();
-                transactions.add(millisOf(this::transaction));
-                bytes.add((double) (loopbackBytes() - before));
-                if (i % TRANSACTIONS_PER_RUN == 0) {
-                    server.node
-                            .files()
-                            .awaitCopies(base(), 3, Duration.ofMinutes(1))
-                            .get();
-                    totalBytes += loopbackBytes() - runStart;
-                    for (int put = 0; put < PUTS_PER_RUN; put++) {
-                        puts.add(millisOf(this::put));
-                    }
-                    runStart = loopbackBytes();
+            awaitAllCopies();
+            long start = System.nanoTime();
+            while (meanBytes.isEmpty() || System.nanoTime() - start < ONE_CLIENT.toNanos()) {
+                FileEntry base = base();
+                long runStart = loopbackBytes();
+                for (int i = 0; i < TRANSACTIONS_PER_RUN; i++) {
+                    long before = loopbackBytes();
+                    transactions.add(millisOf(this::transaction));
+                    bytes.add((double) (loopbackBytes() - before));
+                }
+                awaitAllCopies();
+                if (base().equals(base)) {
+                    meanBytes.add((loopbackBytes() - runStart) / (double) TRANSACTIONS_PER_RUN);
+                }
+                for (int i = 0; i < PUTS_PER_RUN; i++) {
+                    puts.add(millisOf(this::put));
                 }
             }
+            double mean = meanBytes.stream().mapToDouble(each -> each).average().orElseThrow();
             return "%s %s %s %s %s"
-                    .formatted(
-                            median(bytes),
-                            totalBytes / bytes.size(),
-                            base().sizeBytes(),
-                            median(transactions),
-                            median(puts));
+                    .formatted(median(bytes), mean, median(transactions), median(puts), transactions.size());
+        }
+
+        private void awaitAllCopies() throws Exception {
+            for (FileEntry file : List.of(base(), last())) {
+                server.node.files().awaitCopies(file, 3, Duration.ofMinutes(1)).get();
+            }
         }
 
         private FileEntry put() throws Exception {
@@ -257,6 +285,17 @@ public final class Benchmark {
 
         private FileEntry base() {
             return server.node.files().list(Checkpoint.PREFIX, null, 1).getFirst();
+        }
+
+        private FileEntry last() {
+            return server.node
+                    .files()
+                    .list(Checkpoint.PREFIX, null, Integer.MAX_VALUE)
+                    .getLast();
+        }
+
+        private static long number(FileEntry file) {
+            return Checkpoint.number(file.path().value().substring(Checkpoint.PREFIX.length()));
         }
 
         private static double millisOf(Callable<?> action) throws Exception {
