@@ -178,7 +178,10 @@ final class ContentInspector {
                 Seen seen = disk.stat(path.value());
                 if (seen != null) {
                     kept.doubt(entry, seen.stamp().inode());
-                    foreign.add(path, seen.stamp(), null);
+                    // A read error does not undo an earlier hash that has found another content.
+                    if (!foreign.isOther(path, entry.sha256(), seen.stamp())) {
+                        foreign.add(path, seen.stamp(), null);
+                    }
                 }
             }
             throw e;

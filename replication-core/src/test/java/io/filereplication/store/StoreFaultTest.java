@@ -295,6 +295,23 @@ final class StoreFaultTest {
         next.close();
     }
 
+    /** A file is lost only when all members deny it, and a change of members waits for it until then. */
+    @Test
+    void aFileThatWasFoundCorruptIsStillDeniedAfterAReadError() throws Exception {
+        MemoryDisk disk = new MemoryDisk();
+        Store store = fixture.start(disk);
+        FileEntry entry = fixture.pull(store, "d/a", ONE, 1);
+        disk.rot("d/a", 0);
+        assertThat(store.verify(entry, 0)).isEqualTo(Presence.ABSENT);
+
+        disk.failReads(name -> name.equals("d/a"));
+        assertThatThrownBy(() -> store.verify(entry, 0)).isInstanceOf(StorageException.class);
+
+        assertThat(store.open(A, entry.sha256(), entry.sizeBytes())).isInstanceOf(FileSource.Opening.NotHere.class);
+        assertThat(store.lookUp(entry)).isEqualTo(Presence.ABSENT);
+        store.close();
+    }
+
     /**
      * After a failed fsync, the bytes are still readable from the page cache. A retry that reused them would publish a
      * file that is not on the disk.
