@@ -91,13 +91,17 @@ final class BrokenFiles {
     /** A node that starts does not know that it has files from before. */
     static Variant showsFilesAsTheyComeAfterAStart() {
         return files((files, node) -> new ForwardingFiles(files) {
-            private boolean isFirst = true;
+            private boolean hasCompared;
 
             @Override
             public List<PublishedFile> page(@Nullable FilePath after, int limit) {
-                boolean wasFirst = isFirst;
-                isFirst = false;
-                return wasFirst ? List.of() : super.page(after, limit);
+                return hasCompared ? super.page(after, limit) : List.of();
+            }
+
+            @Override
+            public void compared(List<FileEntry> gone, List<FileEntry> arrived) {
+                hasCompared = true;
+                super.compared(gone, arrived);
             }
         });
     }
