@@ -94,7 +94,12 @@ final class BrokenMembership {
 
     /** A denial still counts after the members have changed, although the peer may have the file by then. */
     static Variant trustsOldDenials() {
-        return new Unguarded(Hindrance.SLOW_TRANSFER) {
+        return new MemberChanges.DenierLeaves() {
+            @Override
+            public boolean reportsCaughtUpIndex() {
+                return false;
+            }
+
             @Override
             public Fetcher fetcher(Fetcher fetcher, SimulatedNode node) {
                 return new RepeatingDenials(fetcher, Objects.requireNonNull(node.life()));

@@ -47,6 +47,8 @@ import org.jspecify.annotations.Nullable;
 final class MemberChanges {
     /** The real code under this workload. */
     static final Variant VARIANT = new Settings();
+    /** The real code in the sequence {@link DenierLeaves}. */
+    static final Variant DENIER_LEAVES = new DenierLeaves();
 
     private static final long SECOND = 1_000_000_000L;
     private static final int CHANGES = 6;
@@ -116,6 +118,22 @@ final class MemberChanges {
         }
     }
 
+    /**
+     * A fixed sequence without faults, which random ones hardly ever reach: a voter denies a file, fetches it, becomes
+     * its only holder, and is then removed.
+     */
+    static class DenierLeaves extends Settings {
+        @Override
+        Hindrance hindrance(Hindrance drawn) {
+            return Hindrance.NONE;
+        }
+
+        @Override
+        public int copies(int drawn) {
+            return 1;
+        }
+    }
+
     private final Settings settings;
     private final World world;
     private final Kernel kernel;
@@ -150,6 +168,41 @@ final class MemberChanges {
             node.picky(false);
             node.start();
         }
+        if (settings instanceof DenierLeaves) {
+            removeDenier();
+        } else {
+            changeAtRandom();
+        }
+    }
+
+    /** See {@link DenierLeaves}. */
+    private void removeDenier() {
+        endFaults();
+        SimulatedNode source = voters().get(0);
+        Life denier = Objects.requireNonNull(voters().get(1).life());
+        Life remaining = Objects.requireNonNull(voters().get(2).life());
+        denier.pause();
+        remaining.pause();
+        put(source, 1);
+
+        source.condition(SimulatedDisk.Condition.UNREADABLE);
+        remaining.resume();
+        kernel.pause(10 * SECOND);
+        remaining.pause();
+        source.condition(SimulatedDisk.Condition.HEALTHY);
+
+        denier.resume();
+        if (!new Change(source, null).complete()) {
+            return;
+        }
+        remaining.resume();
+        if (new Change(denier.node(), null).complete()) {
+            endFaults();
+            ending.run();
+        }
+    }
+
+    private void changeAtRandom() {
         List<Task> background = List.of(
                 kernel.spawn(kernel.world(), "disturb", this::disturb),
                 kernel.spawn(kernel.world(), "watch", this::watch));

@@ -26,7 +26,8 @@ final class SimulationMain {
             "simulation.stalls", Variant.STALLS,
             "simulation.placements", Placements.VARIANT,
             "simulation.removals", VoterRemovals.VARIANT,
-            "simulation.membership", MemberChanges.VARIANT);
+            "simulation.membership", MemberChanges.VARIANT,
+            "simulation.denials", MemberChanges.DENIER_LEAVES);
 
     private static final Variant VARIANT = WORKLOADS.keySet().stream()
             .sorted()

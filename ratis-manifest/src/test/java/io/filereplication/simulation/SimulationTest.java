@@ -18,6 +18,7 @@ final class SimulationTest {
     private static final long SEEDS_WITH_PLACEMENTS = 10;
     private static final long SEEDS_WITH_REMOVALS = 6;
     private static final long SEEDS_WITH_MEMBER_CHANGES = 8;
+    private static final long SEEDS_WITH_DENIALS = 4;
     /** Few, because large files are slow to simulate. */
     private static final long SEEDS_WITH_MOVES = 6;
 
@@ -106,6 +107,15 @@ final class SimulationTest {
     void sequencesOfMemberChangesLoseNoFile() {
         SeedRange.Result result =
                 new SeedRange(FIRST, SEEDS_WITH_MEMBER_CHANGES, () -> MemberChanges.VARIANT).run(KERNELS);
+
+        assertThat(result.reports()).as(result.summary()).isEmpty();
+    }
+
+    @Test
+    @Tag("long")
+    void aVoterThatOnceDeniedAFileDoesNotLeaveWithItsOnlyCopy() {
+        SeedRange.Result result =
+                new SeedRange(FIRST, SEEDS_WITH_DENIALS, () -> MemberChanges.DENIER_LEAVES).run(KERNELS);
 
         assertThat(result.reports()).as(result.summary()).isEmpty();
     }
