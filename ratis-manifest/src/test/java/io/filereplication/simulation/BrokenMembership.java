@@ -1,7 +1,9 @@
 package io.filereplication.simulation;
 
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
+import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
@@ -15,18 +17,25 @@ import io.filereplication.pull.PullerStats;
 import io.filereplication.simulation.MemberChanges.Hindrance;
 import io.filereplication.status.DiskProbe;
 import io.filereplication.store.LocalFiles;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /** The ways in which a change of members lost files up to release 1.2.0: one deliberate bug each. */
 final class BrokenMembership {
+    private static final Duration SLOW_PAGE = Duration.ofMillis(500);
+
     private BrokenMembership() {}
 
-    /** New files have one copy, the second guard is off, and each change meets the same hindrance. */
+    /**
+     * New files have one copy, the second guard is off, and each change meets the same hindrance. Nothing else fails,
+     * because each delay of a change lets the hindrance pass.
+     */
     private static class Unguarded extends MemberChanges.Settings {
         private final Hindrance hindrance;
 
@@ -37,6 +46,16 @@ final class BrokenMembership {
         @Override
         Hindrance hindrance(Hindrance drawn) {
             return hindrance;
+        }
+
+        @Override
+        public int action(int drawn) {
+            return Disturbance.JUMP_CLOCK;
+        }
+
+        @Override
+        public boolean allows(FaultKind kind) {
+            return false;
         }
 
         @Override
@@ -58,6 +77,18 @@ final class BrokenMembership {
     /** A node infers from its counters that it lacks only lost files. During a scan, these counters can all be 0. */
     static Variant infersFromCounters() {
         return new Unguarded(Hindrance.OVERFLOW) {
+            /** A scan is as slow as that of a large manifest, so the queue runs empty meanwhile. */
+            @Override
+            public ManifestView manifestForPuller(ManifestView manifest, SimulatedNode node) {
+                return new ForwardingManifest(manifest) {
+                    @Override
+                    public List<FileEntry> page(@Nullable FilePath after, int limit) {
+                        node.world().kernel().pause(SLOW_PAGE.toNanos());
+                        return super.page(after, limit);
+                    }
+                };
+            }
+
             @Override
             public void statistics(Map<String, Long> statistics, Life life) {
                 Puller puller = Objects.requireNonNull(life.puller());

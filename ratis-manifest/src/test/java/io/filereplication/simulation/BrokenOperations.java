@@ -5,6 +5,7 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
+import io.filereplication.disk.PartialFile;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.serve.FileServer;
@@ -138,6 +139,15 @@ final class BrokenOperations {
                     @Override
                     public Presence lookUp(FileEntry entry) throws StorageException {
                         return node.inPlace().contains(entry.sha256()) ? Presence.ABSENT : super.lookUp(entry);
+                    }
+
+                    /** Otherwise the store would find the bytes at their path, and hide the bug. */
+                    @Override
+                    public PartialFile receive(FileEntry entry) throws StorageException {
+                        if (node.inPlace().contains(entry.sha256())) {
+                            throw new StorageException("Another file is in the way of " + entry.path());
+                        }
+                        return super.receive(entry);
                     }
                 };
             }
