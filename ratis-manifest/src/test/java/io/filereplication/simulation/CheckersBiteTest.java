@@ -79,33 +79,23 @@ final class CheckersBiteTest {
             new Bug(
                     "(members) a voter that is behind by more than its queue counts as a copy",
                     BrokenMembership::infersFromCounters,
-                    LOSS,
-                    375),
-            new Bug(
-                    "(members) a holder denies a file that it cannot read",
-                    BrokenMembership::deniesAfterErrors,
-                    LOSS,
-                    15),
-            new Bug(
-                    "(members) a denial outlasts a change of the members",
-                    BrokenMembership::trustsOldDenials,
-                    LOSS,
-                    187),
+                    LOSS),
+            new Bug("(members) a holder denies a file that it cannot read", BrokenMembership::deniesAfterErrors, LOSS),
+            new Bug("(members) a denial outlasts a change of the members", BrokenMembership::trustsOldDenials, LOSS),
             new Bug(
                     "(members) a member that has returned is replaced",
                     BrokenMembership::checksSilenceOnce,
-                    "although it has returned",
-                    98),
+                    "although it has returned"),
             new Bug(
                     "(members) the copies below a mount point count for a removal",
                     BrokenMembership::hidesItsUnconfirmedRoot,
                     LOSS,
-                    9),
+                    2),
             new Bug(
                     "(members) a denial from an unconfirmed root is taken for a sure one",
                     BrokenMembership::forgetsUnconfirmedDenials,
                     "it has every file"),
-            new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 23),
+            new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 2),
             new Bug(
                     "an older version's bytes are continued with a newer one's",
                     BrokenFiles::mixesVersions,
@@ -115,24 +105,24 @@ final class CheckersBiteTest {
                     "a file of the right size is taken for present",
                     BrokenFiles::sizeIsEnough,
                     "but lacks|other bytes|its bytes differ",
-                    77),
+                    28),
             new Bug(
                     "publishing does not look at the manifest again",
                     BrokenManifest::doesNotHearOfDeletes,
                     "it came back",
-                    29),
+                    13),
             new Bug(
                     "a late delete removes what is registered anew",
                     BrokenManifest::deletesByPath,
                     "although it is registered",
-                    32),
+                    5),
             new Bug(
                     "what is in the way is moved away before there is anything in its place",
                     BrokenFiles::makesRoomFirst,
                     "emptied although",
                     4),
             new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 25),
-            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 31),
+            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 2),
             new Bug(
                     "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
@@ -142,7 +132,7 @@ final class CheckersBiteTest {
                     "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
                     "but lacks",
-                    77),
+                    4),
             new Bug(
                     "(views) a view links a file that is not registered yet",
                     BrokenViews::linksWhateverThePathHas,
@@ -157,36 +147,36 @@ final class CheckersBiteTest {
                     BrokenViews::staysAtItsFirstView,
                     "acquireCurrent lacks"),
             new Bug("a page error ends the scans", BrokenManifest::pageErrorEndsScans, "does not come to rest"),
-            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 76),
+            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt"),
             new Bug(
                     "a copy that was found to be bad is only busy",
                     BrokenFiles::isBusyWithBadCopies,
                     "peers are told to ask again",
-                    31),
+                    4),
             new Bug(
                     "(changes) the manifest shows a change before the puller has heard of it",
                     BrokenManifest::actsBeforeItHears,
                     "a part of a change",
-                    56),
+                    77),
             new Bug(
                     "a deleted file is asked for for ever",
                     BrokenManifest::doesNotHearOfDeletes,
                     "does not come to rest",
                     29),
-            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 19),
-            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 91),
-            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 38),
-            new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 91),
-            new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 25),
-            new Bug("what was received in vain leaks", BrokenFiles::neverCollects, "left over in", 3),
-            new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 21),
+            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 2),
+            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 19),
+            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks"),
+            new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 4),
+            new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much"),
+            new Bug("what was received in vain leaks", BrokenFiles::neverCollects, "left over in"),
+            new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 2),
             new Bug("retries sleep inside the worker", BrokenPeers::sleepsOnRetries, "A worker sleeps"),
-            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 39),
+            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 4),
             new Bug(
                     "(operating) a pause is ignored",
                     BrokenOperations::ignoresPauses,
                     "although pulling is paused",
-                    31),
+                    11),
             new Bug(
                     "(operating) a node whose log has failed says that it is caught up",
                     BrokenOperations::ignoresFailedLogs,
@@ -196,17 +186,17 @@ final class CheckersBiteTest {
                     "(operating) a node whose log has failed serves nothing",
                     BrokenOperations::stopsServingWhenTheLogFails,
                     "whose log has failed",
-                    97),
+                    4),
             new Bug(
                     "(application) the node waits while a callback runs",
                     BrokenOperations::waitsForTheApplication,
                     "although no worker has one|closing the puller took",
-                    485),
+                    2),
             new Bug(
                     "(application) a file is published without an event",
                     BrokenFiles::publishesSilently,
                     "the last event of",
-                    39),
+                    32),
             new Bug(
                     "(operating) a bandwidth limit is ignored",
                     BrokenOperations::ignoresLimits,
@@ -226,22 +216,20 @@ final class CheckersBiteTest {
                     "(operating) an own file stays for ever that others have replaced by an unwanted one",
                     BrokenOperations::keepsWhatIsLeftBehind,
                     "still shows an older version",
-                    17),
+                    16),
             new Bug(
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
-                    "does not come to rest",
-                    309),
+                    "does not come to rest"),
             new Bug(
                     "the node does not wait for its own opening",
                     BrokenOperations::doesNotWaitForItsOpening,
                     "before the writer session was open",
-                    4),
+                    2),
             new Bug(
                     "files are removed after the log was lost",
                     BrokenManifest::hidesItsHistory,
-                    "was removed although its file belongs to another history",
-                    5),
+                    "was removed although its file belongs to another history"),
             new Bug(
                     "kept files are deleted after the log was lost",
                     BrokenManifest::hidesItsHistory,
@@ -255,12 +243,13 @@ final class CheckersBiteTest {
             new Bug(
                     "a kept file is deleted in the round in which it was promised",
                     BrokenFiles::collectsPromisedFiles,
-                    "in which it was promised"),
+                    "in which it was promised",
+                    2),
             new Bug(
                     "(store) the bytes of a put are not held until its outcome is known",
                     BrokenFiles::doesNotHoldPuts,
                     "is registered, and too few members have it",
-                    255),
+                    13),
             new Bug(
                     "(put) a file is registered when one disk has it",
                     BrokenFiles::asksNobodyToHoldPuts,
@@ -270,27 +259,27 @@ final class CheckersBiteTest {
                     "(store) names change before the journal is durable",
                     BrokenFiles::doesNotSyncJournal,
                     "too much",
-                    264),
+                    5),
             new Bug(
                     "(store) forgets a directory too early",
                     BrokenFiles::forgetsDirectoriesEarly,
                     "before these names were durable",
-                    12),
+                    41),
             new Bug(
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
                     "a part of a change",
-                    183),
+                    31),
             new Bug(
                     "the files of a change appear one by one",
                     BrokenManifest::tellsOnePathAtATime,
                     "sees a part of a change",
-                    43),
+                    5),
             new Bug(
                     "after a start the files of a change appear one by one",
                     BrokenFiles::showsFilesAsTheyComeAfterAStart,
                     "sees a part of a change",
-                    43));
+                    5));
 
     private static final Map<Bug, Future<SeedRange.Result>> SEARCHES = new HashMap<>();
     private static final ExecutorService SEARCHERS = Executors.newFixedThreadPool(KERNELS);
