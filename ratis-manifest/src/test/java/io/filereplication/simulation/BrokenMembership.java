@@ -77,7 +77,7 @@ final class BrokenMembership {
     /** A node infers from its counters that it lacks only lost files. During a scan, these counters can all be 0. */
     static Variant infersFromCounters() {
         return new Unguarded(Hindrance.OVERFLOW) {
-            /** A scan is as slow as that of a large manifest, so the queue runs empty meanwhile. */
+            // A scan is as slow as that of a large manifest, so the queue runs empty meanwhile.
             @Override
             public ManifestView manifestForPuller(ManifestView manifest, SimulatedNode node) {
                 return new ForwardingManifest(manifest) {

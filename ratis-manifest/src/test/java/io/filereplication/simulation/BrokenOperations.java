@@ -141,7 +141,7 @@ final class BrokenOperations {
                         return node.inPlace().contains(entry.sha256()) ? Presence.ABSENT : super.lookUp(entry);
                     }
 
-                    /** Otherwise the store would find the bytes at their path, and hide the bug. */
+                    // Otherwise the store would find the bytes at their path, and hide the bug.
                     @Override
                     public PartialFile receive(FileEntry entry) throws StorageException {
                         if (node.inPlace().contains(entry.sha256())) {
