@@ -65,7 +65,10 @@ class MixedApplicationIT {
         upgradeAndGoBack(ReleasedBuilderApplication.class, newJar, newJar, newJar);
     }
 
-    /** Each build replaces a lost disk, so the other one starts on a member whose id it has not generated. */
+    /**
+     * Each build replaces a lost disk, so the other one starts on a member whose id it has not generated. Both times,
+     * n2 runs the other build while the members change.
+     */
     @Test
     void aServiceThatHasReplacedADiskIsUpgradedAndGoesBackUnderLoad() throws Exception {
         calls = CALLS_OF_A_NODE;
@@ -73,10 +76,12 @@ class MixedApplicationIT {
         Build upgraded = new Build(ReleasedNodeApplication.class, Commands.archivedJar());
         try (Commands running = new Commands(home)) {
             startAll(running, before);
+            restart("n2", upgraded);
             List<String> members = replaceTheDisk("n1", before);
 
             restartWith(upgraded, upgraded, upgraded);
             assertThat(running.members("n2")).containsExactlyInAnyOrderElementsOf(members);
+            restart("n2", before);
             members = replaceTheDisk("n3", upgraded);
 
             restartWith(before, before, before);
@@ -157,6 +162,12 @@ class MixedApplicationIT {
                 commands.directory(id).toString()));
         SERVERS.forEach(server -> command.add(commands.peer(server)));
         commands.launch(id, command);
+    }
+
+    private void restart(String id, Build build) throws IOException {
+        commands.stop(id);
+        start(id, build);
+        awaitEachCallOn(SERVERS);
     }
 
     /** Gives each server its build. One server is killed, so that the next build also gets unfinished work. */

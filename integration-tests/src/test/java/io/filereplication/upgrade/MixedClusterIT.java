@@ -59,6 +59,7 @@ class MixedClusterIT {
 
     private Commands commands;
     private int entriesBehindSnapshot;
+    private boolean hasTls;
 
     @BeforeEach
     void findJars() throws Exception {
@@ -133,12 +134,13 @@ class MixedClusterIT {
 
     /**
      * One node after the other gets the new build, and then the old one again. Files are put and deleted all the time,
-     * and the members change while both builds run.
+     * and the members change while both builds run. The nodes use TLS, as they do by default.
      */
     @Test
     void aGroupIsUpgradedAndGoesBackUnderLoad() throws Exception {
         // As with the default settings, nobody is away for long enough to need a snapshot.
         entriesBehindSnapshot = 200_000;
+        hasTls = true;
         try (Commands running = commands) {
             for (String node : NODES) {
                 start(node, released);
@@ -155,7 +157,11 @@ class MixedClusterIT {
                         running.awaitWell(node);
                         load.awaitWritesOn(NODES);
                         if (node.equals("n2")) {
-                            addAndRemoveAVoter(next.equals(present) ? "n4-new" : "n4-old", load);
+                            addAndRemoveAVoter(next.equals(present) ? "n4-new" : "n4-old", next, load);
+                        }
+                        if (node.equals("n3") && next.equals(present)) {
+                            // The other voters all understand this build's messages, and must notice that one does not.
+                            addAndRemoveAVoter("n4-late", released, load);
                         }
                     }
                 }
@@ -165,14 +171,15 @@ class MixedClusterIT {
         }
     }
 
-    /** The voter has the build of n1 and n2. It is added by n3, which has the other build, and removed by n1. */
-    private void addAndRemoveAVoter(String id, Load load) throws Exception {
+    /** The voter is added by n3, and removed by n1. */
+    private void addAndRemoveAVoter(String id, Path jar, Load load) throws Exception {
+        commands.use(jar);
         commands.start(id, arguments("--join", "--peer", commands.peer(id)));
         commands.await(
                 id + " takes commands",
                 () -> commands.on(id, "status", "--local").code() == 0);
         commands.on("n3", "member", "add", commands.peer(id), "--wait", "2m").succeeds();
-        load.awaitWritesOn(List.of("n1"));
+        load.awaitWritesOn(List.of("n1", "n3"));
         commands.expectDeath(id); // A removed node may end by itself.
         commands.on("n1", "member", "remove", id, "--wait", "2m").succeeds();
         commands.stop(id);
@@ -322,6 +329,9 @@ class MixedClusterIT {
                 "log.preallocated.size=4KB")) {
             all.addAll(List.of("-D", "raft.server." + setting));
         }
+        if (hasTls) {
+            all.add("-Dnode.tls=secret");
+        }
         return all.toArray(String[]::new);
     }
 
@@ -399,12 +409,18 @@ class MixedClusterIT {
 
     /**
      * Writes through all nodes until it is closed, and records the acknowledged writes. Each node has several writers
-     * of small files, so that it combines their puts and deletes. One more writer pipes large files to one node after
-     * another, which forwards them while they arrive.
+     * of small files, so that it combines their puts and deletes. Two more writers send large files to one node after
+     * another, which forwards them while they arrive. One names a file, so that the size is known, and the other uses a
+     * pipe.
      */
     private final class Load implements AutoCloseable {
         private static final int WRITERS_PER_NODE = 4;
-        private static final int STREAMED_BYTES = 5_000_000;
+        /** More than a member requests ahead at once. */
+        private static final int LARGE_BYTES = 11_000_000;
+
+        /** Pipes a file to a command, with a pause that ends the requests which wait for the next chunk. */
+        private static final String PAUSING_PIPE =
+                "{ head -c 9500000 \"$0\"; sleep 2; tail -c +9500001 \"$0\"; } | \"$@\"";
 
         /** The source of each path that must exist. */
         final Map<String, Path> sources = new ConcurrentHashMap<>();
@@ -428,6 +444,10 @@ class MixedClusterIT {
                 List<Callable<Void>> writes = new ArrayList<>();
                 writes.add(() -> {
                     putStream(origin);
+                    return null;
+                });
+                writes.add(() -> {
+                    putLargeFile(origin);
                     return null;
                 });
                 for (int i = 0; i < WRITERS_PER_NODE * NODES.size(); i++) {
@@ -460,13 +480,26 @@ class MixedClusterIT {
             }
         }
 
-        private void putStream(String node) throws Exception {
+        private Path newLargeFile() throws Exception {
             int number = files.incrementAndGet();
-            String path = "streamed-" + number;
-            byte[] content = new byte[STREAMED_BYTES];
+            byte[] content = new byte[LARGE_BYTES];
             new SplittableRandom(number).nextBytes(content);
-            Path source = Files.write(home.resolve(path), content);
-            List<String> pipe = new ArrayList<>(List.of("sh", "-c", "cat \"$0\" | \"$@\"", source.toString()));
+            return Files.write(home.resolve("large-" + number), content);
+        }
+
+        private void putLargeFile(String node) throws Exception {
+            Path source = newLargeFile();
+            String path = source.getFileName().toString();
+            if (commands.on(node, "put", source.toString(), path).code() == 0) {
+                sources.put(path, source);
+                succeeded.add("large " + node);
+            }
+        }
+
+        private void putStream(String node) throws Exception {
+            Path source = newLargeFile();
+            String path = source.getFileName().toString();
+            List<String> pipe = new ArrayList<>(List.of("sh", "-c", PAUSING_PIPE, source.toString()));
             pipe.addAll(commands.command(
                     List.of("put", "-", path, "--dir", commands.directory(node).toString())));
             if (commands.run(Map.of("JDK_JAVA_OPTIONS", Jvm.OPTIONS, "LC_ALL", "C.UTF-8"), pipe)
@@ -481,7 +514,7 @@ class MixedClusterIT {
         void awaitWritesOn(List<String> nodes) {
             succeeded.clear();
             for (String node : nodes) {
-                for (String kind : List.of("put ", "rm ", "stream ")) {
+                for (String kind : List.of("put ", "rm ", "large ", "stream ")) {
                     commands.await(kind + "succeeds on " + node, () -> succeeded.contains(kind + node));
                 }
             }

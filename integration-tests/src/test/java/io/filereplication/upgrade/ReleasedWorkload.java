@@ -47,8 +47,8 @@ final class ReleasedWorkload implements FileEvents {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
     private static final int SMALL_BYTES = 100;
-    /** Large enough to be forwarded and relayed. */
-    private static final int LARGE_BYTES = 2_500_000;
+    /** Large enough to be forwarded and relayed, in more than one request. */
+    private static final int LARGE_BYTES = 10_000_000;
 
     private final Path directory;
 
