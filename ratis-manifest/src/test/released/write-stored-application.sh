@@ -3,7 +3,8 @@
 # StoredDataTest. docs/internals/releases.md has the command.
 #   write-stored-application.sh JAR ARCHIVE
 # Both groups have snapshots and an open log segment. The file group has published files, and a replaced and a deleted one in the trash.
-# Its log is complete, and has the entry that enables format 2, and a renewal. Its storage roots have checksums and records of removals.
+# Its log is complete, and has the entry that enables format 2, and a renewal. Its storage roots have checksums and records of removals,
+# which include a change of attributes.
 # n1 also has a further group with one file. n2 has deleted such a group, and n3 has removed only the file group of one.
 # n2 has also deleted a group that it shared with n1, and still serves its files.
 # Two groups have moved from n3 to n2. n1 and n3 have both deleted a group. n3 has deleted a group whose id n1 has used again.
@@ -31,6 +32,7 @@ for node in n1 n2 n3; do
     [ -n "$(find $node/files/large.bin ! -perm /222)" ]
     [ -s "$node/files/.filereplication/checksums/$(sha256sum < $node/files/large.bin | cut -c-64)" ]
     grep -q deleted.txt $node/files/.filereplication/removals/*
+    grep -q many/1 $node/files/.filereplication/removals/*
 done
 [ "$(find n?/groups -name further.txt | wc -l)" = 14 ]
 [ -n "$(find n3/groups -path '*/files/earlier.txt')" ]

@@ -7,6 +7,7 @@
 # the ids of the storage roots, the owners of the logs, and published files with a second name in kept/. A fourth node waits to be added, and has only the marker
 # of a first replay. The group has log format 2: one file was renewed before the snapshots, and one in the open segment of n1, which also
 # has a fenced change. The storage roots have read-only files, checksums, records of removals and a reserve of inodes.
+# n2 has a damaged list of members. n3 has a foreign file with the size of the registered one, so its name has that file's digest.
 # Needs gcc and curl.
 set -euo pipefail
 trap 'echo "Line $LINENO failed: $BASH_COMMAND" >&2' ERR
@@ -113,6 +114,12 @@ until_true is_well n1
 
 put n1 'a file' plain.txt
 
+# A full disk has emptied n2's list of members, which its log still has.
+end TERM n2
+truncate --size=0 n2/raft/*/current/raft-meta.conf
+start n2
+until_true is_well n2
+
 # n3 loses its disk, and comes back under a new id.
 end KILL n3
 rm -r n3/raft n3/files
@@ -132,6 +139,7 @@ fr put large data/large.bin --copies 3 --dir n1 > /dev/null
 mkdir -p n2/files n3/files
 printf 'not registered' > n3/files/stranger.txt
 printf 'somebody else wrote this' > n2/files/taken.txt
+printf 'as long as that one' > n3/files/taken.txt
 put n1 'the registered file' taken.txt
 large 'a large deleted file' 1500000
 printf 'a deleted file' > small
@@ -227,6 +235,8 @@ snapshot=$(find n1/raft -path '*/sm/snapshot.*_*' ! -name '*.md5' | sed 's/.*_//
 grep -q no-token n1/raft/*/current/log_inprogress_*
 grep -q x-amz-checksum-crc32c n1/raft/*/sm/snapshot.*_"$snapshot"
 [ -n "$(find n2 -name 'foreign-*')" ]
+[ -n "$(find n3 -name "foreign-$(sha256sum < n3/files/taken.txt | cut -c-64)-*")" ]
+[ -n "$(find n2/raft -name raft-meta.conf.damaged)" ]
 [ -n "$(find n2/files -path '*/trash/*/list')" ]
 has_prefetch
 [ -n "$(find n2/files/.filereplication/kept -samefile n2/files/last.txt)" ]

@@ -164,6 +164,7 @@ final class StoredApplication implements AutoCloseable {
         all.get(1).deleteGroup(STILL_SERVED);
         leaveGroups(all.get(0), all.get(1), all.get(2));
         all.get(0).put("large.bin", LARGE, HOT);
+        all.get(0).put("many/1", "file 1", HOT); // since 3.0.0; the loop below removes the attribute
         all.get(1).put("replaced.txt", "the old version", Attributes.NONE);
         all.get(2).put("deleted.txt", "a deleted file", HOT);
         awaitLocal(all, "large.bin", "replaced.txt", "deleted.txt");

@@ -102,6 +102,9 @@ class StoredDataTest {
     /** These archives have no log format 2, no checksums, and no records of removals. */
     private static final Pattern BEFORE_2_0 = Pattern.compile("[a-z]+-0\\.");
 
+    /** These archives have no attributes in the records of removals, and no digest in the name of a foreign file. */
+    private static final Pattern BEFORE_3_0 = Pattern.compile("[a-z]+-[02]\\.");
+
     /** The state of the completed upload, that of the unfinished one, and its part. */
     private static final int HIDDEN_FILES = 3;
 
@@ -175,6 +178,10 @@ class StoredDataTest {
 
     static List<Path> applicationsSince2() throws Exception {
         return except(BEFORE_2_0, applications());
+    }
+
+    static List<Path> nodesSince3() throws Exception {
+        return except(BEFORE_3_0, nodes());
     }
 
     private static List<Path> except(Pattern older, List<Path> archives) {
@@ -349,22 +356,66 @@ class StoredDataTest {
             FileEntry old = n1.files().versions("replaced.txt").get(0).entry();
             FileEntry present = n1.files().get(replaced);
 
-            restoreAsOf(old.createdAt());
+            boolean hasAttributes =
+                    !BEFORE_3_0.matcher(archive.getFileName().toString()).lookingAt();
+            FilePath relabeled = FilePath.of("many/1");
+            assertThat(n1.files().get(relabeled).attributes()).isEqualTo(Attributes.NONE);
+
+            restoreAsOf(old.createdAt(), hasAttributes, "replaced.txt", "deleted.txt");
             assertThat(n1.files().get(replaced)).isEqualTo(present);
             assertThat(n1.files().get(FilePath.of("deleted.txt"))).isNull();
 
-            restoreAsOf(present.createdAt());
+            restoreAsOf(present.createdAt(), hasAttributes, "replaced.txt", "deleted.txt");
             n1.files().awaitLocal(replaced, TIMEOUT).get();
             n1.files().awaitLocal(FilePath.of("deleted.txt"), TIMEOUT).get();
             assertThat(home.resolve("n1/files/replaced.txt")).hasContent("the old version");
             assertThat(home.resolve("n1/files/deleted.txt")).hasContent("a deleted file");
+
+            if (hasAttributes) {
+                restoreAsOf(present.createdAt(), hasAttributes, relabeled.value());
+                assertThat(n1.files().get(relabeled).attributes()).isEqualTo(StoredApplication.HOT);
+            }
         }
     }
 
-    private void restoreAsOf(Instant time) {
-        List<String> arguments = List.of("--replace", "--as-of", time.toString(), "replaced.txt", "deleted.txt");
-        assertThat(on("n1", "restore", arguments).succeeds().err())
-                .containsOnlyOnce("cannot undo changes of attributes");
+    private void restoreAsOf(Instant time, boolean hasAttributes, String... paths) {
+        List<String> arguments = new ArrayList<>(List.of("--replace", "--as-of", time.toString()));
+        arguments.addAll(List.of(paths));
+        assertThat(on("n1", "restore", arguments).succeeds().err().lines())
+                .filteredOn(line -> line.contains("cannot undo changes of attributes"))
+                .hasSize(hasAttributes ? 0 : 1);
+    }
+
+    /** The copy has the registered bytes, as if the released build had ended before it compared them. */
+    @ParameterizedTest
+    @MethodSource("nodesSince3")
+    void aForeignFileIsDeletedOnlyIfItHasTheDigestInItsName(Path archive) throws Exception {
+        unpack(archive);
+        Path different = RaftDirectory.list(home.resolve("n3/files/.filereplication/kept"), "foreign-*")
+                .getFirst();
+        Path equal = Files.writeString(Path.of(different + "0"), "the registered file");
+        try (RunningNode _ = start("n1", false);
+                RunningNode _ = start("n2", false);
+                RunningNode _ = startWithItsStoredId(archive)) {
+            await("the equal file is deleted").atMost(TIMEOUT).until(() -> Files.notExists(equal));
+        }
+        assertThat(different).hasContent("as long as that one");
+    }
+
+    /** A running node would hide this, because it writes the list again. */
+    @ParameterizedTest
+    @MethodSource("nodesSince3")
+    void aDamagedListOfMembersShowsThatTheGroupHasHadMembers(Path archive) throws Exception {
+        unpack(archive);
+        Path log = RaftDirectory.list(home.resolve("n2/raft"), "*-*").getFirst();
+        RaftGroupId group =
+                RaftGroupId.valueOf(UUID.fromString(log.getFileName().toString()));
+        RaftProperties properties = new RaftProperties();
+        properties.set("raft.server.storage.dir", log.getParent().toString());
+
+        Files.delete(log.resolve("current/raft-meta.conf"));
+
+        assertThat(FileGroupDirectories.hasMembers(group, properties)).isTrue();
     }
 
     /** A node would hide checksums that it cannot read, because it writes them again when it hashes the file. */
