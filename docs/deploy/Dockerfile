@@ -1,4 +1,4 @@
-# docker build -t file-replication:2.0.0 -f docs/deploy/Dockerfile ratis-manifest/target
+# docker build -t file-replication:3.0.0 -f docs/deploy/Dockerfile ratis-manifest/target
 FROM eclipse-temurin:25-jre
 ADD file-replication-*.tar.gz /opt/
 # Links, because a move would put a second copy into the image.

@@ -2,7 +2,7 @@
 name: file-replication
 
 x-container: &container
-  image: file-replication:2.0.0
+  image: file-replication:3.0.0
   # The image is built from the Dockerfile. No registry has it.
   pull_policy: never
   read_only: true

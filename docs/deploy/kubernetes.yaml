@@ -98,7 +98,7 @@ spec:
                     app: file-replication
       containers:
         - name: node
-          image: file-replication:2.0.0
+          image: file-replication:3.0.0
           args:
             - node
             - --peer=files-0=files-0.files:6001:6002
