@@ -50,7 +50,9 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs mounts and a preloaded library")
 class FullDisksIT {
-    private static final int PARALLEL_CASES = 8;
+    /** With more clusters, their elections starve each other while other test classes share two processors. */
+    private static final int PARALLEL_CASES = 4;
+
     private static final String SELECTION = "disks.cases";
 
     private static final List<Case> FIRST_TIER = List.of(
