@@ -228,6 +228,9 @@ final class ContentInspector {
         boolean isKnownFile = known != null && known.stamp().equals(found.stamp());
         Sha256 content = found.digests().whole();
         if (content.equals(entry.sha256())) {
+            if (foreign.isOther(path, content, found.stamp())) {
+                foreign.forget(path); // the earlier hash was a misread
+            }
             trySave(found.digests());
             disk.makeReadOnly(path.value()); // for a file of an earlier release or of another program
             boolean isHere = known != null && isKnownFile && known.has(entry);

@@ -57,6 +57,10 @@ final class ForeignFiles {
         contents.put(path, new Content(stamp, sha256));
     }
 
+    synchronized void forget(FilePath path) {
+        contents.remove(path);
+    }
+
     /** Returns true if the file with this stamp is known to have a digest other than {@code sha256}. */
     synchronized boolean isOther(FilePath path, Sha256 sha256, FileStamp stamp) {
         Content known = contents.get(path);

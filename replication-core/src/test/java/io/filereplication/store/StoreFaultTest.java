@@ -312,6 +312,25 @@ final class StoreFaultTest {
         store.close();
     }
 
+    /** A denial would let a change of members give up this copy. */
+    @Test
+    void aMisreadThatALaterHashHasCorrectedIsNoReasonToDenyTheFile() throws Exception {
+        MemoryDisk disk = new MemoryDisk();
+        Store store = fixture.start(disk);
+        FileEntry entry = fixture.pull(store, "d/a", ONE, 1);
+        disk.rot("d/a", 0);
+        assertThat(store.verify(entry, 0)).isEqualTo(Presence.ABSENT);
+        disk.rot("d/a", 0); // flips the bit back
+        assertThat(store.verify(entry, 0)).isEqualTo(Presence.HERE);
+
+        disk.failReads(name -> name.equals("d/a"));
+        assertThatThrownBy(() -> store.verify(entry, 0)).isInstanceOf(StorageException.class);
+        store.doubt(A, entry.sha256());
+
+        assertThat(store.open(A, entry.sha256(), entry.sizeBytes())).isInstanceOf(FileSource.Opening.NotReady.class);
+        store.close();
+    }
+
     /**
      * After a failed fsync, the bytes are still readable from the page cache. A retry that reused them would publish a
      * file that is not on the disk.
