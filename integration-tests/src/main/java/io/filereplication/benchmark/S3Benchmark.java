@@ -394,7 +394,7 @@ final class S3Benchmark {
         }
 
         private void compareWithFloor(Figure figure, Cost cost) {
-            String name = name(figure) + "_cpu_vs_floor";
+            String name = name(figure) + "_cpu_over_floor";
             if (floor != null && (figure == Figure.PUT_LARGE || figure == Figure.PUT_LARGE_WARM)) {
                 String goal = figure == Figure.PUT_LARGE_WARM ? "<= 1.4" : "";
                 collect(name, "ratio", goal, cost.cpuSecondsPerGib() / floor.ofPut());

@@ -259,8 +259,8 @@ public final class OneWriter<E> implements AutoCloseable {
 
     /**
      * Runs {@code write} on the engine, and returns its result when a checkpoint with it is committed. Writes that wait
-     * meanwhile share the next checkpoint. After a shared checkpoint, the next one waits at most 50 ms for its callers
-     * to return. If this node has just become the leader, the call also waits for the engine to open.
+     * meanwhile share the next checkpoint. After a shared checkpoint, the writer waits at most 50 ms for the same
+     * callers to write again. If this node has just become the leader, the call also waits for the engine to open.
      *
      * @throws NotWriterException at once if this node does not lead. The write had no effect
      * @throws UnchangedException if {@code write} has thrown it, after a commit has shown that the engine was current

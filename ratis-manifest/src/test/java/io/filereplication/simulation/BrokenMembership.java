@@ -127,11 +127,6 @@ final class BrokenMembership {
     static Variant trustsOldDenials() {
         return new MemberChanges.DenierLeaves() {
             @Override
-            public boolean reportsCaughtUpIndex() {
-                return false;
-            }
-
-            @Override
             public Fetcher fetcher(Fetcher fetcher, SimulatedNode node) {
                 return new RepeatingDenials(fetcher, Objects.requireNonNull(node.life()));
             }

@@ -132,6 +132,12 @@ final class MemberChanges {
         public int copies(int drawn) {
             return 1;
         }
+
+        /** That index would protect the file too, and hide a wrong denial. */
+        @Override
+        public boolean reportsCaughtUpIndex() {
+            return false;
+        }
     }
 
     private final Settings settings;

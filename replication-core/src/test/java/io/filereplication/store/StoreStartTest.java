@@ -24,8 +24,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * At its start, a node reads its journal once and no published file. {@code -Dstart.files=1000000} measures the figure
- * in docs/internals/benchmarks.md.
+ * At its start, a node reads its journal once and no published file. {@code -Dstart.files=1000000} times the start of a
+ * large store.
  */
 final class StoreStartTest {
     private static final int FILES = Integer.getInteger("start.files", 20_000);
