@@ -130,6 +130,7 @@ class LongLogTest {
 
     /** The log has far less than 64 MiB, and would fit into one of the application's segments. */
     @Test
+    @Timeout(value = 20, unit = TimeUnit.MINUTES) // more than 32,000 commits, one after another
     void manySmallChangesArePurgedDespiteTheGap() throws Exception {
         RaftProperties properties = member.properties();
         RaftServerConfigKeys.Log.setPurgeGap(properties, 1_000_000);
