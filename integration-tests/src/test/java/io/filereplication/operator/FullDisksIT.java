@@ -124,6 +124,9 @@ class FullDisksIT {
                 .as(this::output)
                 .isTrue();
         ProcessBuilder cases = new ProcessBuilder(Jvm.command(
+                // The usual heap suits one member. With twelve, its collections outlast the election timeout.
+                "-Xms1g",
+                "-Xmn256m",
                 "-D" + SELECTION + "=" + selection(),
                 IoErrors.class.getName(),
                 directory.resolve("campaign").toString()));
