@@ -19,11 +19,13 @@ final class EveryCallTest {
     private static final int MAX_SEEDS = 100;
 
     @Test
-    void theCallersUseEveryMethodOfTheApi() {
+    void theCallersUseEveryMethodOfTheApi() throws NoSuchMethodException {
         Simulation.prepare();
         Set<Method> unused = new HashSet<>(List.of(FileReplication.class.getMethods()));
         unused.addAll(List.of(FileChange.class.getMethods()));
         unused.removeIf(method -> Modifier.isStatic(method.getModifiers()));
+        // Returns a part of the plugin, which the simulation does not have. OneWriterOnNodesTest uses the real one.
+        unused.remove(FileReplication.class.getMethod("leadership"));
 
         try (CarrierPool pool = new CarrierPool("calls")) {
             for (long seed = 1; seed <= MAX_SEEDS && !unused.isEmpty(); seed++) {
