@@ -10,8 +10,7 @@ import io.filereplication.manifest.Session;
 import io.filereplication.status.MemberLog;
 import io.filereplication.status.MemberLog.Commit;
 import io.filereplication.workaround.ConfigurationFileFix;
-import io.filereplication.workaround.ElectionPause;
-import io.filereplication.workaround.StartingVoterFix;
+import io.filereplication.workaround.LastEntry;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -34,9 +33,6 @@ import org.jspecify.annotations.Nullable;
 
 /** Reads this node's open Raft log and its configuration. Thread-safe. */
 final class LocalLog {
-    /** The position of an empty log. */
-    private static final TermIndex NO_ENTRY = TermIndex.valueOf(0, RaftLog.INVALID_LOG_INDEX);
-
     private final NodeId self;
     final RaftServer.Division division;
     private final RaftLog log;
@@ -136,11 +132,7 @@ final class LocalLog {
 
     /** The last entry in the log or in the snapshot. */
     TermIndex lastEntry() {
-        SnapshotInfo snapshot = division.getStateMachine().getLatestSnapshot();
-        return Stream.of(NO_ENTRY, log.getLastEntryTermIndex(), snapshot == null ? null : snapshot.getTermIndex())
-                .filter(entry -> entry != null)
-                .max(TermIndex::compareTo)
-                .orElseThrow();
+        return LastEntry.of(division);
     }
 
     /** Like {@link #lastEntry}, but ignores the entries that this node has appended in its current term as leader. */
@@ -214,18 +206,6 @@ final class LocalLog {
                 division.getRaftStorage().getMetadataFile().getMetadata();
         return !division.getId().equals(metadata.getVotedFor())
                 && (isAddingSecondVoter || (isOnlyVoter() && !hasFlushedCurrentTerm()));
-    }
-
-    /**
-     * Lets a node vote that is being added or removed. One that is not a member ignores a candidate with an older log,
-     * which has only missed the removal.
-     *
-     * @param candidate the last entry of a member whose configuration has this node as a voter
-     */
-    void prepareVoteFor(TermIndex candidate, ElectionPause pause) {
-        if (!isEmpty() && (members().contains(self) || candidate.compareTo(lastEntry()) >= 0)) {
-            StartingVoterFix.beforeVote(division, pause);
-        }
     }
 
     /** Returns true if the disk has the newest configuration, and an entry or a snapshot of the current term. */

@@ -464,9 +464,6 @@ public final class Participation implements ManifestListener, AutoCloseable {
             return Optional.of(
                     rpc.from() + " must not lead: it may have lost log entries, or cannot write or send them");
         }
-        if (groupKind.isFileGroup() && log != null && progress != null) {
-            log.prepareVoteFor(progress, pause);
-        }
         return Optional.empty();
     }
 

@@ -7,8 +7,10 @@ import java.util.function.Function;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
@@ -25,6 +27,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>The fix pauses the elections of that server while it is not a voter. The server still votes. Once its membership
  * is committed, the fix has no further effect, so a removal closes the group as usual.
+ *
+ * <p>{@link StartingVoterFix} needs the same pause, so this interceptor also calls that fix.
  */
 public final class JoiningVoterFix implements ServerInterceptor {
     private final Function<RaftGroupId, RaftServer.@Nullable Division> divisions;
@@ -48,6 +52,9 @@ public final class JoiningVoterFix implements ServerInterceptor {
         return new SimpleForwardingServerCallListener<>(handler.startCall(call, headers)) {
             @Override
             public void onMessage(Q message) {
+                if (message instanceof RequestVoteRequestProto request) {
+                    beforeVote(request);
+                }
                 RaftServer.Division division = switch (message) {
                     case AppendEntriesRequestProto request -> receiver(request.getServerRequest());
                     case InstallSnapshotRequestProto request -> receiver(request.getServerRequest());
@@ -59,6 +66,17 @@ public final class JoiningVoterFix implements ServerInterceptor {
                 update(division);
             }
         };
+    }
+
+    private void beforeVote(RequestVoteRequestProto request) {
+        RaftServer.Division division = receiver(request.getServerRequest());
+        if (division == null || !request.hasCandidateLastEntry()) {
+            return;
+        }
+        ElectionPause pause = pauseIfJoining(division);
+        if (pause != null) {
+            StartingVoterFix.beforeVote(division, TermIndex.valueOf(request.getCandidateLastEntry()), pause);
+        }
     }
 
     private RaftServer.@Nullable Division receiver(RaftRpcRequestProto request) {

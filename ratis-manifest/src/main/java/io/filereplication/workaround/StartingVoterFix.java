@@ -3,6 +3,7 @@ package io.filereplication.workaround;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.util.LifeCycle;
 
 /**
@@ -14,19 +15,30 @@ import org.apache.ratis.util.LifeCycle;
 public final class StartingVoterFix {
     private StartingVoterFix() {}
 
-    /** Call this before Ratis gets a vote request. May wait for the lock of the group, as that request does. */
-    public static void beforeVote(RaftServer.Division division, ElectionPause pause) {
-        if (!isStarting(division)) {
-            return;
-        }
+    /**
+     * Call this before Ratis gets a vote request. May wait for the lock of the group, as that request does.
+     *
+     * @param candidate the last entry of a server whose configuration has this one as a voter
+     */
+    static void beforeVote(RaftServer.Division division, TermIndex candidate, ElectionPause pause) {
         PrivateAccess.VOTER_START.use(division, ratis -> {
             synchronized (division) {
-                if (((AtomicBoolean) ratis.call(division, "startComplete")).get() && isStarting(division)) {
+                boolean hasOpenedLog = ((AtomicBoolean) ratis.call(division, "startComplete")).get();
+                if (hasOpenedLog && isStarting(division) && mayBeNeeded(division, candidate)) {
                     pauseUnlessVoter(division, pause);
                     var _ = ratis.call(division, "startAsPeer", RaftPeerRole.FOLLOWER);
                 }
             }
         });
+    }
+
+    /**
+     * A server with an empty log may have lost its disk. A server that is not a voter ignores a candidate with an older
+     * log, which has only missed the removal.
+     */
+    private static boolean mayBeNeeded(RaftServer.Division division, TermIndex candidate) {
+        TermIndex own = LastEntry.of(division);
+        return own.getIndex() >= 0 && (isVoter(division) || candidate.compareTo(own) >= 0);
     }
 
     static void pauseUnlessVoter(RaftServer.Division division, ElectionPause pause) {

@@ -62,15 +62,15 @@ class JoiningVoterFixTest {
 
     @Test
     void theGroupStaysOpenIfTheLeaderFallsSilentAndTheServerStillVotes() throws Exception {
-        awaitElectionTimeout();
+        played.awaitElectionTimeout();
 
         assertThat(division.getInfo().isAlive()).isTrue();
         assertThat(played.votesFor(2, addition)).isTrue();
     }
 
     @Test
-    void theServerCampaignsOnceItIsAVoter() {
-        awaitElectionTimeout();
+    void theServerCampaignsOnceItIsAVoter() throws IOException {
+        played.awaitElectionTimeout();
         CompletableFuture<Void> voteRequest = new CompletableFuture<>();
         CodeInjectionForTesting.put(GrpcServicesImpl.GRPC_SEND_SERVER_REQUEST, (_, _, _) -> voteRequest.complete(null));
 
@@ -80,11 +80,11 @@ class JoiningVoterFixTest {
     }
 
     @Test
-    void theGroupStaysOpenIfANewLeaderUndoesTheAddition() {
+    void theGroupStaysOpenIfANewLeaderUndoesTheAddition() throws IOException {
         append(first, addition);
 
         append(first, entry(2, 1, others));
-        awaitElectionTimeout();
+        played.awaitElectionTimeout();
 
         assertThat(division.getInfo().isAlive()).isTrue();
     }
@@ -104,18 +104,5 @@ class JoiningVoterFixTest {
         await().atMost(TIMEOUT)
                 .ignoreExceptions()
                 .until(() -> played.append(entry.getTerm(), -1, previous, entry) == AppendResult.SUCCESS);
-    }
-
-    /** Waits until the timer has expired, and any campaign that it has started is over. */
-    private void awaitElectionTimeout() {
-        RaftServer.Division lock = division;
-        String campaign = division.getMemberId() + "-LeaderElection";
-        await().atMost(TIMEOUT).until(() -> {
-            synchronized (lock) {
-                return division.getInfo().isCandidate()
-                        && Thread.getAllStackTraces().keySet().stream()
-                                .noneMatch(thread -> thread.getName().startsWith(campaign));
-            }
-        });
     }
 }

@@ -69,7 +69,8 @@ final class PlayedPeers implements AutoCloseable {
     /** A test may change these before the start. */
     final RaftProperties properties = member.plainProperties();
 
-    private final Parameters parameters = new Parameters();
+    private Parameters parameters = new Parameters();
+    private FileReplicationPlugin plugin;
     private RaftServer server;
 
     PlayedPeers() {
@@ -104,12 +105,21 @@ final class PlayedPeers implements AutoCloseable {
         start(pluginBuilder(), machine, RaftGroup.valueOf(cluster.id(), members));
     }
 
+    /** The server gets its members from its log. */
+    void restartApplicationGroup(StateMachine machine) throws Exception {
+        server.close();
+        plugin.close();
+        parameters = new Parameters();
+        startApplicationGroup(machine, List.of());
+        channel.enterIdle(); // The next request must not use the closed connection.
+    }
+
     private FileReplicationPlugin.Builder pluginBuilder() throws IOException {
         return member.pluginBuilder(member.prepareForPlugin(properties), parameters);
     }
 
     private void start(FileReplicationPlugin.Builder builder, StateMachine machine, RaftGroup group) throws Exception {
-        FileReplicationPlugin plugin = cluster.closeLater(builder.build());
+        plugin = cluster.closeLater(builder.build());
         server = cluster.start(member.ratisBuilder(properties, parameters, plugin.registry(_ -> machine))
                 .setGroup(group));
         plugin.start(server);
@@ -212,6 +222,19 @@ final class PlayedPeers implements AutoCloseable {
                 .setCandidateTerm(term)
                 .setCandidateLastEntry(TermIndex.valueOf(last).toProto())
                 .build();
+    }
+
+    /** Waits until the timer has expired, and any campaign that it has started is over. */
+    void awaitElectionTimeout() throws IOException {
+        RaftServer.Division division = division();
+        String campaign = division.getMemberId() + "-LeaderElection";
+        await().atMost(TIMEOUT).until(() -> {
+            synchronized (division) {
+                return division.getInfo().isCandidate()
+                        && Thread.getAllStackTraces().keySet().stream()
+                                .noneMatch(thread -> thread.getName().startsWith(campaign));
+            }
+        });
     }
 
     RaftLog log() throws IOException {
