@@ -524,6 +524,10 @@ public final class Participation implements ManifestListener, AutoCloseable {
         }
     }
 
+    public boolean isFileGroup() {
+        return groupKind.isFileGroup();
+    }
+
     /** The only owner of the flag that pauses this node's elections in the group. */
     public ElectionPause electionPause() {
         return pause;

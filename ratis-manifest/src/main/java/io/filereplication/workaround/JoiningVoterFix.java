@@ -2,8 +2,10 @@ package io.filereplication.workaround;
 
 import java.util.Collections;
 import java.util.Map;
+import java.util.Set;
 import java.util.WeakHashMap;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
@@ -33,7 +35,14 @@ import org.jspecify.annotations.Nullable;
 public final class JoiningVoterFix implements ServerInterceptor {
     private final Function<RaftGroupId, RaftServer.@Nullable Division> divisions;
     private final Function<RaftGroupId, ElectionPause> pauses;
+    private final Predicate<RaftGroupId> isFileGroup;
     private final Map<RaftServer.Division, ElectionPause> joining = Collections.synchronizedMap(new WeakHashMap<>());
+    /**
+     * The servers of an application's groups that a leader has begun to fill. Such a log may end with members that are
+     * long gone, so only a leader may start the server. A file group has its own protection against that.
+     */
+    private final Set<RaftServer.Division> filling =
+            Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
 
     /**
      * @param divisions returns null for a group whose requests pass unchanged
@@ -41,9 +50,11 @@ public final class JoiningVoterFix implements ServerInterceptor {
      */
     public JoiningVoterFix(
             Function<RaftGroupId, RaftServer.@Nullable Division> divisions,
-            Function<RaftGroupId, ElectionPause> pauses) {
+            Function<RaftGroupId, ElectionPause> pauses,
+            Predicate<RaftGroupId> isFileGroup) {
         this.divisions = divisions;
         this.pauses = pauses;
+        this.isFileGroup = isFileGroup;
     }
 
     @Override
@@ -54,6 +65,8 @@ public final class JoiningVoterFix implements ServerInterceptor {
             public void onMessage(Q message) {
                 if (message instanceof RequestVoteRequestProto request) {
                     beforeVote(request);
+                } else if (message instanceof AppendEntriesRequestProto request && request.getInitializing()) {
+                    beforeFilling(request);
                 }
                 RaftServer.Division division = switch (message) {
                     case AppendEntriesRequestProto request -> receiver(request.getServerRequest());
@@ -68,9 +81,16 @@ public final class JoiningVoterFix implements ServerInterceptor {
         };
     }
 
+    private void beforeFilling(AppendEntriesRequestProto request) {
+        RaftServer.Division division = receiver(request.getServerRequest());
+        if (division != null && !isFileGroup.test(division.getMemberId().getGroupId())) {
+            filling.add(division);
+        }
+    }
+
     private void beforeVote(RequestVoteRequestProto request) {
         RaftServer.Division division = receiver(request.getServerRequest());
-        if (division == null || !request.hasCandidateLastEntry()) {
+        if (division == null || filling.contains(division) || !request.hasCandidateLastEntry()) {
             return;
         }
         ElectionPause pause = pauseIfJoining(division);

@@ -162,6 +162,18 @@ final class PlayedPeers implements AutoCloseable {
         return call(RaftServerProtocolServiceGrpc.newStub(channel)::appendEntries, request.build());
     }
 
+    /** Sends the beginning of the log, as a leader does before it makes the server a member. */
+    AppendResult stage(LogEntryProto first) throws Exception {
+        AppendEntriesRequestProto request = AppendEntriesRequestProto.newBuilder()
+                .setServerRequest(fromLeader(first.getTerm()))
+                .setLeaderTerm(first.getTerm())
+                .setInitializing(true)
+                .addEntries(first)
+                .build();
+        return replyTo(call(RaftServerProtocolServiceGrpc.newStub(channel)::appendEntries, request))
+                .getResult();
+    }
+
     /** Sends the first chunk of a snapshot that ends with {@code last}, and the leader's current configuration. */
     InstallSnapshotReplyProto sendSnapshot(long term, LogEntryProto last, LogEntryProto configuration)
             throws Exception {

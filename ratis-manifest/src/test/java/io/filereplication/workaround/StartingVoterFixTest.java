@@ -91,6 +91,15 @@ class StartingVoterFixTest {
         assertThatThrownBy(() -> votesFor(entry(1, 0, all))).hasMessageContaining("STARTING");
     }
 
+    /** The beginning of the log may list a former server with the same id, and the candidate may be as outdated. */
+    @Test
+    void aServerThatALeaderIsStillFillingDoesNotVote() throws Exception {
+        LogEntryProto first = entry(1, 0, all);
+        assertThat(played.stage(first)).isEqualTo(AppendResult.SUCCESS);
+
+        assertThatThrownBy(() -> votesFor(first)).hasMessageContaining("STARTING");
+    }
+
     private static LogEntryProto joint(long index, List<RaftPeer> oldVoters, List<RaftPeer> newVoters) {
         LogEntryProto.Builder entry = entry(1, index, newVoters).toBuilder();
         entry.getConfigurationEntryBuilder().addAllOldPeers(ProtoUtils.toRaftPeerProtos(oldVoters));
