@@ -3,8 +3,10 @@ package io.filereplication.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.pull.PullNumber;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -31,6 +33,7 @@ class ReceiverMemoryIT {
     void aSlowReaderHoldsNoMoreThanItAskedForWhateverTheFilesSize() throws Exception {
         byte[] content = new byte[96 * MIB];
         new Random(1).nextBytes(content);
+        Path source = Files.write(directory.resolve("large.bytes"), content);
         try (TestCluster cluster = new TestCluster(directory, 2)) {
             cluster.start();
             cluster.put(1, "warm-up", new byte[MIB]);
@@ -41,8 +44,11 @@ class ReceiverMemoryIT {
             cluster.node(2).limitIncoming(OptionalLong.of(24 * MIB), OptionalLong.empty());
             long heldBefore = held();
             long usedBefore = used();
-            cluster.put(1, "large", content);
-            CompletableFuture<?> here = cluster.node(2).files().awaitLocal(FilePath.of("large"), TestCluster.TIMEOUT);
+            // The transfer begins during the put, and may also end during it.
+            CompletableFuture<?> here = cluster.node(1)
+                    .files()
+                    .putAsync(FilePath.of("large"), source, Attributes.NONE)
+                    .thenCompose(entry -> cluster.node(2).files().awaitLocal(entry.path(), TestCluster.TIMEOUT));
             long held = 0;
             long used = 0;
             while (!isDone(here)) {
