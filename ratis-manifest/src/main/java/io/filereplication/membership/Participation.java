@@ -19,7 +19,6 @@ import io.filereplication.status.MemberLog.Commit;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.SerialExecutor;
-import io.filereplication.workaround.ConfigurationFileFix;
 import io.filereplication.workaround.ElectionPause;
 import io.filereplication.workaround.StartingVoterFix;
 import java.io.IOException;
@@ -89,7 +88,6 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private final AtomicBoolean hasClaimedLog = new AtomicBoolean();
     private final Runnable recordSoon;
     private final Runnable syncSoon;
-    private final Runnable restoreConfigurationSoon;
     private final ElectionPause pause = new ElectionPause();
     private final FirstReplay replay = new FirstReplay(pause);
     private final Runnable checkPausesSoon;
@@ -182,7 +180,6 @@ public final class Participation implements ManifestListener, AutoCloseable {
         this.peers = new LogIdentity(self, new OwnLog(), known, clients, host.time(), groupKind);
         this.recordSoon = coalescingTrigger(this::record, host.time());
         this.syncSoon = coalescingTrigger(witness::sync, host.time());
-        this.restoreConfigurationSoon = coalescingTrigger(this::restoreConfiguration, host.time());
         this.checkPausesSoon = coalescingTrigger(this::checkPauses, host.time());
     }
 
@@ -550,7 +547,6 @@ public final class Participation implements ManifestListener, AutoCloseable {
                 LocalLog log = update(null).log();
                 if (log != null) {
                     pollIfDue(log);
-                    restoreConfigurationSoon.run();
                 }
                 logChanged();
                 if (mayWrite() && witness.needsSync()) {
@@ -582,18 +578,6 @@ public final class Participation implements ManifestListener, AutoCloseable {
                 nextPollNanos = now + pause - Math.floorMod(now, pause);
                 peers.pollAll(state instanceof Open open && open.is(Kind.VOTING));
             }
-        }
-    }
-
-    private void restoreConfiguration() {
-        LogState now = state;
-        LocalLog log = now.log();
-        try {
-            if (log != null && !now.is(Kind.LOST) && ConfigurationFileFix.restore(log.division)) {
-                host.log().warn(LOG, "raft-meta.conf was missing, empty or outdated: restored it from the log");
-            }
-        } catch (IOException e) {
-            host.log().failure(LOG, "cannot restore raft-meta.conf: {}", Reasons.of(e));
         }
     }
 

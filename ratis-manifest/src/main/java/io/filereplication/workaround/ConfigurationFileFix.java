@@ -18,9 +18,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Repairs {@code raft-meta.conf}, the file with the members, after a failed write. Ratis writes it only while it
- * applies a configuration, so the server would forget its members with the next purge. Ratis 3.3.1 does not even start
- * with a damaged file (RATIS-2661).
+ * Repairs {@code raft-meta.conf}, the file with the members, after a failed or a late write. Ratis writes it only while
+ * it applies a configuration, so the server would forget its members with the next purge. Ratis 3.3.1 does not even
+ * start with a damaged file (RATIS-2661).
  *
  * <p>To restore the file is safe for Raft, because an applied configuration is committed, and Ratis has finished its
  * own write.
@@ -76,11 +76,6 @@ public final class ConfigurationFileFix {
         }
     }
 
-    /** Returns true if the file is missing or empty. Blocks. */
-    static boolean isLost(RaftServer.Division division) {
-        return fileOf(division).toFile().length() == 0;
-    }
-
     /**
      * Writes the file if it is missing, empty or older than the applied configuration, and then returns true. Blocks.
      */
@@ -110,19 +105,30 @@ public final class ConfigurationFileFix {
             if (entry == null || !entry.hasConfigurationEntry()) {
                 entry = LogProtoUtils.toLogEntryProto(configuration, null, index);
             }
-            // Ratis stores the configuration of a snapshot without the lock, so its temporary file may be in use.
-            DurableFiles.LOCAL.replace(fileOf(division), ".restored", entry::writeTo);
+            store(division, entry);
             return true;
         }
     }
 
-    private static boolean lacksAppliedConfiguration(RaftServer.Division division) throws IOException {
-        if (!division.getRaftLog().isOpened()) {
-            return false; // the application's state machine is closed too
+    /**
+     * Writes the file unless it has this entry. Call this under the group's lock. The apply thread writes without that
+     * lock, so it keeps its temporary file for itself. Blocks.
+     */
+    static void store(RaftServer.Division division, LogEntryProto entry) throws IOException {
+        Path file = fileOf(division);
+        if (!entry.equals(read(file))) {
+            DurableFiles.LOCAL.replace(file, ".restored", entry::writeTo);
         }
+    }
+
+    private static boolean lacksAppliedConfiguration(RaftServer.Division division) throws IOException {
         long index = division.getRaftConf().getLogEntryIndex();
+        // If the log is closed, the application's state machine is closed too.
+        if (isStored(division, index) || !division.getRaftLog().isOpened()) {
+            return false;
+        }
         TermIndex applied = division.getStateMachine().getLastAppliedTermIndex();
-        return applied != null && index <= applied.getIndex() && storedIndex(fileOf(division)) < index;
+        return applied != null && index <= applied.getIndex();
     }
 
     /** Returns true if the file has the configuration at {@code index}, or a later one. Blocks. */

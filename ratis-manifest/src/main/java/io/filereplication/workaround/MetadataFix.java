@@ -49,7 +49,7 @@ import org.slf4j.LoggerFactory;
  * <p>Ratis raises a term before it stores it, so the repair waits until a second poll finds that no write has succeeded
  * in between, and that none is in progress. A healthy group thus sees no request and no election, even on a slow disk.
  *
- * <p>The same poll lets {@link ConfigurationFileFix} restore an emptied {@code raft-meta.conf}.
+ * <p>The same poll lets {@link ConfigurationFileFix} restore an emptied or outdated {@code raft-meta.conf}.
  *
  * <p>Thread-safe.
  */
@@ -101,7 +101,7 @@ public final class MetadataFix {
                 if (!isOpen(division)) {
                     continue;
                 }
-                restoreEmptiedConfiguration(division);
+                restoreConfiguration(division);
                 Outdated found = check(division, outdated.get(group));
                 if (found != null) {
                     outdated.put(group, found);
@@ -128,7 +128,7 @@ public final class MetadataFix {
                 if (isOpen(division)) {
                     // Ends a deadlock that would keep the lock of the group from the repairs.
                     CacheEvictionFix.prepareClose(division);
-                    restoreEmptiedConfiguration(division);
+                    restoreConfiguration(division);
                     if (isEmptied(fileOf(division))) {
                         repair(division);
                     }
@@ -152,12 +152,11 @@ public final class MetadataFix {
                 .resolve(FILE_NAME);
     }
 
-    private static void restoreEmptiedConfiguration(RaftServer.Division division) {
+    private static void restoreConfiguration(RaftServer.Division division) {
         try {
-            boolean mayBeOutdated = ConfigurationFileFix.isLost(division);
             // A leader may store a newer configuration during the write, so the next round checks the result.
-            while (mayBeOutdated && ConfigurationFileFix.restore(division)) {
-                LOG.info("{}: has stored its members again", division.getMemberId());
+            while (ConfigurationFileFix.restore(division)) {
+                LOG.warn("{}: raft-meta.conf was missing, empty or outdated: stored it again", division.getMemberId());
             }
         } catch (IOException e) {
             LOG.debug("{} cannot store its members yet", division.getMemberId(), e);

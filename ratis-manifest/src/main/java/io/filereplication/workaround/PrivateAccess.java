@@ -247,6 +247,12 @@ public final class PrivateAccess {
             method("ServerState", "getStateMachineUpdater", Object.class),
             field("StateMachineUpdater", "state", Enum.class));
 
+    static final PrivateAccess SNAPSHOT_CONFIGURATION = new PrivateAccess(
+            "a member that gets a snapshot while it applies its log may close its group",
+            "restart that member then",
+            method("RaftServerImpl", "getState", Object.class),
+            method("ServerState", "updateConfiguration", void.class, List.class));
+
     static final PrivateAccess REMOVED_LEADER = onLeader(
             "a leader that has removed itself may hang while it closes its group",
             "transfer the leadership before you remove the leader",
@@ -281,6 +287,7 @@ public final class PrivateAccess {
             CAMPAIGN_END,
             ELECTION_PAUSE,
             SNAPSHOT_LOAD,
+            SNAPSHOT_CONFIGURATION,
             LISTENER_STAGING,
             LISTENER_ROLE,
             INITIAL_PEERS,

@@ -1,30 +1,44 @@
 package io.filereplication.workaround;
 
+import io.filereplication.log.Reasons;
+import java.io.IOException;
 import java.util.Collections;
+import java.util.List;
 import java.util.Map;
 import java.util.WeakHashMap;
 import java.util.function.Function;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * Keeps a late snapshot request from bringing back former members. Each request carries the leader's configuration, and
- * {@code SnapshotInstallationHandler} adopts and stores it, even if it has rejected the request or has a newer one. The
- * follower can then be elected by members that were removed.
+ * Adopts the leader's configuration, which each snapshot request carries, in place of Ratis. Ratis then gets the
+ * request without it, because {@code SnapshotInstallationHandler} has three bugs:
  *
- * <p>The fix passes the request without its configuration unless that is news. Runs inside {@link LateAppendFix}, so
- * neither the term nor the members change meanwhile.
+ * <ul>
+ *   <li>It adopts the configuration even if it has rejected the request or has a newer one. The follower can then be
+ *       elected by members that were removed.
+ *   <li>It stores the configuration through the temporary file of the apply thread, which then closes the group.
+ *   <li>It throws if a leader that is being removed sends a notification, and rejects all entries from then on.
+ * </ul>
+ *
+ * <p>Runs inside {@link LateAppendFix}, so neither the term nor the members change meanwhile.
  */
 public final class SnapshotConfigurationFix extends SnapshotInterceptor {
+    private static final Logger LOG = LoggerFactory.getLogger(SnapshotConfigurationFix.class);
+
     private final Function<RaftGroupId, RaftServer.@Nullable Division> divisions;
-    /** The leader's term and the configuration's index of the last request that has passed unchanged. */
+    /** The leader's term and the configuration's index of the last request that was news. */
     private final Map<RaftServer.Division, TermIndex> passed = Collections.synchronizedMap(new WeakHashMap<>());
 
-    /** {@code divisions} returns null for a group whose requests pass unchanged. */
+    /** {@code divisions} returns null for a group that is not known yet. */
     public SnapshotConfigurationFix(Function<RaftGroupId, RaftServer.@Nullable Division> divisions) {
         this.divisions = divisions;
     }
@@ -33,16 +47,58 @@ public final class SnapshotConfigurationFix extends SnapshotInterceptor {
     protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, InterceptedCall<?, ?> call) {
         RaftServer.Division division = divisions.apply(
                 ProtoUtils.toRaftGroupId(request.getServerRequest().getRaftGroupId()));
-        if (division == null || division.getInfo().getCurrentRole() == null) {
-            return request; // The division has not started.
+        if (!request.hasLastRaftConfigurationLogEntryProto()) {
+            return request;
         }
-        TermIndex offered = TermIndex.valueOf(
-                request.getLeaderTerm(),
-                request.getLastRaftConfigurationLogEntryProto().getIndex());
-        if (!isNews(offered, division)) {
-            return request.toBuilder().clearLastRaftConfigurationLogEntryProto().build();
+        if (division == null || !isRunning(division)) {
+            return leaveToRatis(request, call);
         }
-        passed.put(division, offered);
+        LogEntryProto configuration = request.getLastRaftConfigurationLogEntryProto();
+        TermIndex offered = TermIndex.valueOf(request.getLeaderTerm(), configuration.getIndex());
+        if (isNews(offered, division)) {
+            passed.put(division, offered);
+            try {
+                if (!adopt(configuration, division)) {
+                    return leaveToRatis(request, call);
+                }
+            } catch (IOException e) {
+                LOG.warn("{}: cannot store the members of a snapshot: {}", division.getMemberId(), Reasons.of(e));
+                call.reject("Cannot store the leader's configuration");
+            }
+        }
+        return request.toBuilder().clearLastRaftConfigurationLogEntryProto().build();
+    }
+
+    private static boolean isRunning(RaftServer.Division division) {
+        return division.getInfo().getCurrentRole() != null && division.getInfo().isAlive();
+    }
+
+    /**
+     * Stores the members before the snapshot can replace the log. Returns false if the private members of Ratis are not
+     * as expected.
+     */
+    private static boolean adopt(LogEntryProto entry, RaftServer.Division division) throws IOException {
+        ConfigurationFileFix.store(division, entry);
+        boolean isAdopted = PrivateAccess.SNAPSHOT_CONFIGURATION.use(division, ratis -> {
+            var _ = ratis.call(ratis.call(division, "getState"), "updateConfiguration", List.of(entry));
+        });
+        if (isAdopted) {
+            division.getStateMachine()
+                    .event()
+                    .notifyConfigurationChanged(entry.getTerm(), entry.getIndex(), entry.getConfigurationEntry());
+        }
+        return isAdopted;
+    }
+
+    /** Passes the request unchanged, unless it is the notification of a leader that is being removed. */
+    private static InstallSnapshotRequestProto leaveToRatis(
+            InstallSnapshotRequestProto request, InterceptedCall<?, ?> call) {
+        ByteString leader = request.getServerRequest().getRequestorId();
+        if (request.hasNotification()
+                && request.getLastRaftConfigurationLogEntryProto().getConfigurationEntry().getPeersList().stream()
+                        .noneMatch(peer -> peer.getId().equals(leader))) {
+            call.reject("Cannot adopt the leader's configuration yet");
+        }
         return request;
     }
 

@@ -5,13 +5,16 @@ import static io.filereplication.workaround.PlayedPeers.TIMEOUT;
 import static io.filereplication.workaround.PlayedPeers.entry;
 import static io.filereplication.workaround.PlayedPeers.replyTo;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.disk.DurableFiles;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.lang.management.ThreadInfo;
 import java.lang.reflect.Field;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -35,6 +38,7 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLogBase;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.util.AtomicFileOutputStream;
 import org.apache.ratis.util.CodeInjectionForTesting;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -289,6 +293,53 @@ class LateRequestsTest {
         assertThat(played.division().getRaftConf()).isSameAs(applied);
     }
 
+    /** The apply thread has written its temporary file, and closes the group if it cannot rename that file. */
+    @ParameterizedTest
+    @EnumSource
+    void aSnapshotDoesNotDisturbTheApplyThreadsWriteOfTheMembers(Group group) throws Exception {
+        start(group);
+        await().atMost(TIMEOUT).until(() -> played.division().getInfo().getLastAppliedIndex() == 0);
+        Path unfinished =
+                AtomicFileOutputStream.getTemporaryFile(membersFile().toFile()).toPath();
+        Files.write(unfinished, first.toByteArray());
+
+        played.sendSnapshot(1, first, entry(1, 7, newMembers));
+
+        assertThat(unfinished).hasBinaryContent(first.toByteArray());
+        assertThat(storedConfigurationIndex()).isEqualTo(7);
+    }
+
+    /** The apply thread may finish the write of an earlier configuration after the last request of a snapshot. */
+    @ParameterizedTest
+    @EnumSource
+    void membersThatALateWriteHasReplacedAreStoredAgain(Group group) throws Exception {
+        start(group);
+        assertThat(played.append(1, 1, first, entry(1, 1, newMembers))).isEqualTo(AppendResult.SUCCESS);
+        await().atMost(TIMEOUT).until(() -> played.division().getInfo().getLastAppliedIndex() == 1);
+
+        DurableFiles.LOCAL.replace(membersFile(), AtomicFileOutputStream.TMP_EXTENSION, first::writeTo);
+
+        await().atMost(TIMEOUT).until(() -> storedConfigurationIndex() == 1);
+    }
+
+    /** The snapshot would replace the log, and with it the only other record of the members. */
+    @ParameterizedTest
+    @EnumSource
+    void aSnapshotWaitsUntilItsMembersCanBeStored(Group group) throws Exception {
+        start(group);
+        await().atMost(TIMEOUT).until(() -> played.division().getInfo().getLastAppliedIndex() == 0);
+        Path obstacle = Files.createDirectory(membersFile().resolveSibling("raft-meta.conf.restored"));
+
+        assertThatThrownBy(() -> played.sendSnapshot(1, first, entry(1, 7, newMembers)))
+                .hasMessageContaining("Cannot store the leader's configuration");
+        assertThat(members()).containsExactlyInAnyOrderElementsOf(played.peers);
+
+        Files.deleteIfExists(obstacle);
+        played.sendSnapshot(1, first, entry(1, 7, newMembers));
+
+        assertThat(storedConfigurationIndex()).isEqualTo(7);
+    }
+
     private void startEmpty(Group group) throws Exception {
         switch (group) {
             case OF_FILES -> played.startFileGroup();
@@ -367,8 +418,11 @@ class LateRequestsTest {
     }
 
     private long storedConfigurationIndex() throws IOException {
-        return LogEntryProto.parseFrom(Files.readAllBytes(ConfigurationFileFix.fileOf(played.division())))
-                .getIndex();
+        return LogEntryProto.parseFrom(Files.readAllBytes(membersFile())).getIndex();
+    }
+
+    private Path membersFile() throws IOException {
+        return ConfigurationFileFix.fileOf(played.division());
     }
 
     private static <T> FutureTask<T> inBackground(Callable<T> work) {
