@@ -98,6 +98,7 @@ class ViewWithoutQuorumTest {
                 cluster.put(writer, FILE.value());
             }
             cluster.put(writer, "deleted");
+            cluster.awaitFile(reader, "deleted"); // Its absence below then shows its removal.
             writer.files().delete(FilePath.of("deleted"));
             // This entry follows the record of that commit in the reader's log.
             group.parts().raft.writer.awaitCurrent().get(BOUND.toSeconds(), TimeUnit.SECONDS);
