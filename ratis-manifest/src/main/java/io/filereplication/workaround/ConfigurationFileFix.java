@@ -118,6 +118,7 @@ public final class ConfigurationFileFix {
         Path file = fileOf(division);
         if (!entry.equals(read(file))) {
             DurableFiles.LOCAL.replace(file, ".restored", entry::writeTo);
+            forgetBootstrapMembers(directoryOf(division));
         }
     }
 

@@ -63,6 +63,8 @@ public final class MetadataFix {
     private final BiFunction<Path, IOException, Problem> onFailure;
     /** The groups whose file was outdated at the last poll. */
     private final Map<RaftGroupId, Outdated> outdated = new ConcurrentHashMap<>();
+    /** The groups that could not store their members at the last poll. */
+    private volatile Set<RaftGroupId> unstoredMembers = Set.of();
 
     /**
      * @param stored the values of the last successful write
@@ -95,13 +97,16 @@ public final class MetadataFix {
 
     private void poll(RaftServer server) {
         Set<RaftGroupId> stillOutdated = new HashSet<>();
+        Set<RaftGroupId> stillUnstored = new HashSet<>();
         for (RaftGroupId group : server.getGroupIds()) {
             try {
                 RaftServer.Division division = server.getDivision(group);
                 if (!isOpen(division)) {
                     continue;
                 }
-                restoreConfiguration(division);
+                if (!restoreConfiguration(division, unstoredMembers.contains(group))) {
+                    stillUnstored.add(group);
+                }
                 Outdated found = check(division, outdated.get(group));
                 if (found != null) {
                     outdated.put(group, found);
@@ -112,6 +117,7 @@ public final class MetadataFix {
             }
         }
         outdated.keySet().retainAll(stillOutdated);
+        unstoredMembers = stillUnstored;
     }
 
     /**
@@ -128,7 +134,7 @@ public final class MetadataFix {
                 if (isOpen(division)) {
                     // Ends a deadlock that would keep the lock of the group from the repairs.
                     CacheEvictionFix.prepareClose(division);
-                    restoreConfiguration(division);
+                    var _ = restoreConfiguration(division, false);
                     if (isEmptied(fileOf(division))) {
                         repair(division);
                     }
@@ -139,7 +145,7 @@ public final class MetadataFix {
         }
     }
 
-    private static boolean isOpen(RaftServer.Division division) {
+    static boolean isOpen(RaftServer.Division division) {
         // Ratis assigns the first role after it has read the file.
         return division.getInfo().getCurrentRole() != null && division.getInfo().isAlive();
     }
@@ -152,14 +158,19 @@ public final class MetadataFix {
                 .resolve(FILE_NAME);
     }
 
-    private static void restoreConfiguration(RaftServer.Division division) {
+    /** Returns false after a failure, which it logs unless {@code hasFailedBefore}. */
+    private static boolean restoreConfiguration(RaftServer.Division division, boolean hasFailedBefore) {
         try {
             // A leader may store a newer configuration during the write, so the next round checks the result.
             while (ConfigurationFileFix.restore(division)) {
                 LOG.warn("{}: raft-meta.conf was missing, empty or outdated: stored it again", division.getMemberId());
             }
+            return true;
         } catch (IOException e) {
-            LOG.debug("{} cannot store its members yet", division.getMemberId(), e);
+            if (!hasFailedBefore) {
+                LOG.warn("{}: cannot restore raft-meta.conf: {}", division.getMemberId(), Reasons.of(e));
+            }
+            return false;
         }
     }
 

@@ -248,8 +248,8 @@ public final class PrivateAccess {
             field("StateMachineUpdater", "state", Enum.class));
 
     static final PrivateAccess SNAPSHOT_CONFIGURATION = new PrivateAccess(
-            "a member that gets a snapshot while it applies its log may close its group",
-            "restart that member then",
+            "a member that gets a snapshot may close its group, and rejects the snapshot of a leader that is being removed",
+            "restart such a member, and transfer the leadership before you remove the leader",
             method("RaftServerImpl", "getState", Object.class),
             method("ServerState", "updateConfiguration", void.class, List.class));
 

@@ -45,40 +45,61 @@ public final class SnapshotConfigurationFix extends SnapshotInterceptor {
 
     @Override
     protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, InterceptedCall<?, ?> call) {
-        RaftServer.Division division = divisions.apply(
-                ProtoUtils.toRaftGroupId(request.getServerRequest().getRaftGroupId()));
         if (!request.hasLastRaftConfigurationLogEntryProto()) {
             return request;
         }
-        if (division == null || !isRunning(division)) {
+        RaftServer.Division division = runningReceiver(request);
+        if (division == null) {
             return leaveToRatis(request, call);
         }
         LogEntryProto configuration = request.getLastRaftConfigurationLogEntryProto();
         TermIndex offered = TermIndex.valueOf(request.getLeaderTerm(), configuration.getIndex());
         if (isNews(offered, division)) {
-            passed.put(division, offered);
-            try {
-                if (!adopt(configuration, division)) {
-                    return leaveToRatis(request, call);
-                }
-            } catch (IOException e) {
-                LOG.warn("{}: cannot store the members of a snapshot: {}", division.getMemberId(), Reasons.of(e));
+            // The members must be on the disk before the snapshot can replace the log.
+            if (!store(configuration, division)) {
                 call.reject("Cannot store the leader's configuration");
+                return request;
+            }
+            passed.put(division, offered);
+            if (!adopt(configuration, division)) {
+                return leaveToRatis(request, call);
             }
         }
         return request.toBuilder().clearLastRaftConfigurationLogEntryProto().build();
     }
 
-    private static boolean isRunning(RaftServer.Division division) {
-        return division.getInfo().getCurrentRole() != null && division.getInfo().isAlive();
+    /** The apply thread runs until Ratis has installed the snapshot, and may have stored earlier members meanwhile. */
+    @Override
+    protected void afterRequest(InstallSnapshotRequestProto request) {
+        RaftServer.Division division = runningReceiver(request);
+        LogEntryProto configuration = request.getLastRaftConfigurationLogEntryProto();
+        TermIndex offered = TermIndex.valueOf(request.getLeaderTerm(), configuration.getIndex());
+        if (division != null
+                && configuration.hasConfigurationEntry()
+                && offered.equals(passed.get(division))
+                && isNews(offered, division)) {
+            var _ = store(configuration, division);
+        }
     }
 
-    /**
-     * Stores the members before the snapshot can replace the log. Returns false if the private members of Ratis are not
-     * as expected.
-     */
-    private static boolean adopt(LogEntryProto entry, RaftServer.Division division) throws IOException {
-        ConfigurationFileFix.store(division, entry);
+    private RaftServer.@Nullable Division runningReceiver(InstallSnapshotRequestProto request) {
+        RaftServer.Division division = divisions.apply(
+                ProtoUtils.toRaftGroupId(request.getServerRequest().getRaftGroupId()));
+        return division != null && MetadataFix.isOpen(division) ? division : null;
+    }
+
+    private static boolean store(LogEntryProto entry, RaftServer.Division division) {
+        try {
+            ConfigurationFileFix.store(division, entry);
+            return true;
+        } catch (IOException e) {
+            LOG.warn("{}: cannot store the members of a snapshot: {}", division.getMemberId(), Reasons.of(e));
+            return false;
+        }
+    }
+
+    /** Returns false if the private members of Ratis are not as expected. */
+    private static boolean adopt(LogEntryProto entry, RaftServer.Division division) {
         boolean isAdopted = PrivateAccess.SNAPSHOT_CONFIGURATION.use(division, ratis -> {
             var _ = ratis.call(ratis.call(division, "getState"), "updateConfiguration", List.of(entry));
         });

@@ -2,10 +2,13 @@ package io.filereplication.workaround;
 
 import static io.filereplication.workaround.PlayedPeers.TIMEOUT;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
@@ -52,6 +55,31 @@ class EarlySnapshotFixTest {
         await().atMost(TIMEOUT).until(() -> played.division().getInfo().getLastAppliedIndex() == 10);
     }
 
+    /** The leader's configuration is after the snapshot, so no poll would restore it. */
+    @Test
+    void theMembersOfASnapshotOutlastThoseThatAreAppliedDuringItsInstallation() throws Exception {
+        LogEntryProto applied = played.entry(1, 0);
+        played.startApplicationGroup(
+                new LoadingMachine(() -> {}) {
+                    @Override
+                    public void pause() {
+                        assertThatCode(() -> Files.write(membersFile(), applied.toByteArray()))
+                                .doesNotThrowAnyException();
+                        super.pause();
+                    }
+                },
+                played.peers);
+
+        assertThat(played.installSnapshot(played.entry(1, 5), played.entry(1, 7)))
+                .isEqualTo(InstallSnapshotResult.SUCCESS);
+
+        await().atMost(TIMEOUT).until(() -> ConfigurationFileFix.isStored(played.division(), 7));
+    }
+
+    private Path membersFile() throws IOException {
+        return ConfigurationFileFix.fileOf(played.division());
+    }
+
     private void awaitRelease() {
         loading.complete(true);
         released.copy()
@@ -59,7 +87,7 @@ class EarlySnapshotFixTest {
                 .join();
     }
 
-    private static final class LoadingMachine extends BaseStateMachine {
+    private static class LoadingMachine extends BaseStateMachine {
         private final SimpleStateMachineStorage storage = new SimpleStateMachineStorage();
         private final Runnable afterLoad;
 

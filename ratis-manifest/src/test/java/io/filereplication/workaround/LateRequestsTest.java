@@ -228,7 +228,10 @@ class LateRequestsTest {
         assertThat(played.append(1, 0, first, played.entry(1, 1), entry(1, 2, newMembers)))
                 .isEqualTo(AppendResult.SUCCESS);
 
-        assertThat(played.append(2, 0, first, played.entry(2, 1))).isEqualTo(AppendResult.SUCCESS);
+        // A follower that needs more than a second to replace entries asks its leader to repeat them.
+        await().atMost(TIMEOUT)
+                .ignoreExceptions()
+                .until(() -> played.append(2, 0, first, played.entry(2, 1)) == AppendResult.SUCCESS);
 
         assertThat(members()).containsExactlyInAnyOrderElementsOf(played.peers);
     }
@@ -330,12 +333,12 @@ class LateRequestsTest {
         await().atMost(TIMEOUT).until(() -> played.division().getInfo().getLastAppliedIndex() == 0);
         Path obstacle = Files.createDirectory(membersFile().resolveSibling("raft-meta.conf.restored"));
 
-        assertThatThrownBy(() -> played.sendSnapshot(1, first, entry(1, 7, newMembers)))
+        assertThatThrownBy(() -> played.sendSnapshot(1, first, entry(1, 9, newMembers)))
                 .hasMessageContaining("Cannot store the leader's configuration");
         assertThat(members()).containsExactlyInAnyOrderElementsOf(played.peers);
 
         Files.deleteIfExists(obstacle);
-        played.sendSnapshot(1, first, entry(1, 7, newMembers));
+        played.sendSnapshot(1, first, entry(1, 7, newMembers)); // The rejected request has not overtaken this one.
 
         assertThat(storedConfigurationIndex()).isEqualTo(7);
     }
