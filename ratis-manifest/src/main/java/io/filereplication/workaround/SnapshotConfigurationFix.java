@@ -74,10 +74,12 @@ public final class SnapshotConfigurationFix extends SnapshotInterceptor {
         RaftServer.Division division = runningReceiver(request);
         LogEntryProto configuration = request.getLastRaftConfigurationLogEntryProto();
         TermIndex offered = TermIndex.valueOf(request.getLeaderTerm(), configuration.getIndex());
+        // Unlike isNews, this does not ask the state machine, which may be loading the snapshot.
         if (division != null
                 && configuration.hasConfigurationEntry()
                 && offered.equals(passed.get(division))
-                && isNews(offered, division)) {
+                && offered.getTerm() >= division.getInfo().getCurrentTerm()
+                && offered.getIndex() == division.getRaftConf().getLogEntryIndex()) {
             var _ = store(configuration, division);
         }
     }

@@ -16,6 +16,7 @@ import org.apache.ratis.proto.RaftProtos.InstallSnapshotResult;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachineStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
@@ -55,25 +56,28 @@ class EarlySnapshotFixTest {
         await().atMost(TIMEOUT).until(() -> played.division().getInfo().getLastAppliedIndex() == 10);
     }
 
-    /** The leader's configuration is after the snapshot, so no poll would restore it. */
     @Test
     void theMembersOfASnapshotOutlastThoseThatAreAppliedDuringItsInstallation() throws Exception {
         LogEntryProto applied = played.entry(1, 0);
+        LogEntryProto last = played.entry(1, 5);
         played.startApplicationGroup(
                 new LoadingMachine(() -> {}) {
                     @Override
                     public void pause() {
                         assertThatCode(() -> Files.write(membersFile(), applied.toByteArray()))
                                 .doesNotThrowAnyException();
+                        setLastAppliedTermIndex(TermIndex.valueOf(last)); // as after a very quick load
                         super.pause();
                     }
                 },
                 played.peers);
 
-        assertThat(played.installSnapshot(played.entry(1, 5), played.entry(1, 7)))
-                .isEqualTo(InstallSnapshotResult.SUCCESS);
+        assertThat(played.installSnapshot(last)).isEqualTo(InstallSnapshotResult.SUCCESS);
 
-        await().atMost(TIMEOUT).until(() -> ConfigurationFileFix.isStored(played.division(), 7));
+        RaftServer.Division division = played.division();
+        synchronized (division) { // The request holds this lock until its end.
+            assertThat(ConfigurationFileFix.isStored(division, 5)).isTrue();
+        }
     }
 
     private Path membersFile() throws IOException {

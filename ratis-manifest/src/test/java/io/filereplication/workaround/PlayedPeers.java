@@ -191,10 +191,6 @@ final class PlayedPeers implements AutoCloseable {
 
     /** Sends a complete snapshot of one empty file, with the name that {@code SimpleStateMachineStorage} expects. */
     InstallSnapshotResult installSnapshot(LogEntryProto last) throws Exception {
-        return installSnapshot(last, last);
-    }
-
-    InstallSnapshotResult installSnapshot(LogEntryProto last, LogEntryProto configuration) throws Exception {
         FileChunkProto.Builder file = FileChunkProto.newBuilder()
                 .setFilename("sm/" + SimpleStateMachineStorage.getSnapshotFileName(last.getTerm(), last.getIndex()))
                 .setFileDigest(ByteString.copyFrom(MD5FileUtil.newMD5().digest()))
@@ -207,7 +203,7 @@ final class PlayedPeers implements AutoCloseable {
                         .setTermIndex(TermIndex.valueOf(last).toProto())
                         .addFileChunks(file)
                         .setDone(true))
-                .setLastRaftConfigurationLogEntryProto(configuration.toBuilder().clearTerm())
+                .setLastRaftConfigurationLogEntryProto(last.toBuilder().clearTerm())
                 .build();
         return replyTo(call(RaftServerProtocolServiceGrpc.newStub(channel)::installSnapshot, request))
                 .getResult();
