@@ -10,6 +10,7 @@ import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.storage.FileInfo;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachineStorage;
@@ -41,8 +42,9 @@ final class HashMachine extends BaseStateMachine {
         load();
     }
 
+    /** Waits for a snapshot that is being written, because Ratis then replaces its directory. */
     @Override
-    public void pause() {
+    public synchronized void pause() {
         if (getLifeCycle().compareAndTransition(LifeCycle.State.RUNNING, LifeCycle.State.PAUSING)) {
             getLifeCycle().transition(LifeCycle.State.PAUSED);
         }
@@ -84,7 +86,10 @@ final class HashMachine extends BaseStateMachine {
     }
 
     @Override
-    public long takeSnapshot() throws IOException {
+    public synchronized long takeSnapshot() throws IOException {
+        if (getLifeCycleState() != LifeCycle.State.RUNNING) {
+            return RaftLog.INVALID_LOG_INDEX;
+        }
         TermIndex last = getLastAppliedTermIndex();
         Path file = storage.getSnapshotFile(last.getTerm(), last.getIndex()).toPath();
         // Ratis may send a snapshot as soon as its name exists.
