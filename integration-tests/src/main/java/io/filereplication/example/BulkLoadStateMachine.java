@@ -170,8 +170,9 @@ final class BulkLoadStateMachine extends BaseStateMachine {
         reinitialize();
     }
 
+    /** Ratis is about to replace the directory of the snapshots, so none may be written any longer. */
     @Override
-    public void pause() {
+    public synchronized void pause() {
         if (getLifeCycle().compareAndTransition(LifeCycle.State.RUNNING, LifeCycle.State.PAUSING)) {
             getLifeCycle().transition(LifeCycle.State.PAUSED);
         }
@@ -204,7 +205,10 @@ final class BulkLoadStateMachine extends BaseStateMachine {
      * deleted.
      */
     @Override
-    public long takeSnapshot() throws IOException {
+    public synchronized long takeSnapshot() throws IOException {
+        if (getLifeCycleState() == LifeCycle.State.PAUSED) {
+            return RaftLog.INVALID_LOG_INDEX;
+        }
         TermIndex applied = getLastAppliedTermIndex();
         if (isStopped || applied.getIndex() < 0) {
             return RaftLog.INVALID_LOG_INDEX;

@@ -153,7 +153,10 @@ final class FilesInsideStateMachine extends BaseStateMachine {
 
     /** Writes the state after the last applied entry. Ratis calls this between two entries, and then purges the log. */
     @Override
-    public long takeSnapshot() throws IOException {
+    public synchronized long takeSnapshot() throws IOException {
+        if (getLifeCycleState() == LifeCycle.State.PAUSED) {
+            return RaftLog.INVALID_LOG_INDEX;
+        }
         TermIndex applied = getLastAppliedTermIndex();
         if (files.stopped() != null || applied.getIndex() < 0) {
             return RaftLog.INVALID_LOG_INDEX;
@@ -177,9 +180,9 @@ final class FilesInsideStateMachine extends BaseStateMachine {
         return snapshots;
     }
 
-    /** Ratis is about to replace the snapshots by one of the leader. */
+    /** Ratis is about to replace the directory of the snapshots, so none may be written any longer. */
     @Override
-    public void pause() {
+    public synchronized void pause() {
         if (getLifeCycle().compareAndTransition(LifeCycle.State.RUNNING, LifeCycle.State.PAUSING)) {
             getLifeCycle().transition(LifeCycle.State.PAUSED);
         }

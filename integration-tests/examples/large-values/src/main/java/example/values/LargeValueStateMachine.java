@@ -23,6 +23,7 @@ import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.storage.FileInfo;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachineStorage;
@@ -120,7 +121,10 @@ class LargeValueStateMachine extends BaseStateMachine {
     }
 
     @Override
-    public long takeSnapshot() throws IOException {
+    public synchronized long takeSnapshot() throws IOException {
+        if (getLifeCycleState() == LifeCycle.State.PAUSED) {
+            return RaftLog.INVALID_LOG_INDEX;
+        }
         TermIndex applied = getLastAppliedTermIndex();
         File file = snapshots.getSnapshotFile(applied.getTerm(), applied.getIndex());
         if (!file.exists()) {
@@ -157,8 +161,9 @@ class LargeValueStateMachine extends BaseStateMachine {
         reinitialize();
     }
 
+    /** Ratis is about to replace the directory of the snapshots, so none may be written any longer. */
     @Override
-    public void pause() {
+    public synchronized void pause() {
         if (getLifeCycle().compareAndTransition(LifeCycle.State.RUNNING, LifeCycle.State.PAUSING)) {
             getLifeCycle().transition(LifeCycle.State.PAUSED);
         }
