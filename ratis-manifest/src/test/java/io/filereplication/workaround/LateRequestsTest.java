@@ -229,9 +229,7 @@ class LateRequestsTest {
                 .isEqualTo(AppendResult.SUCCESS);
 
         // A follower that needs more than a second to replace entries asks its leader to repeat them.
-        await().atMost(TIMEOUT)
-                .ignoreExceptions()
-                .until(() -> played.append(2, 0, first, played.entry(2, 1)) == AppendResult.SUCCESS);
+        await().atMost(TIMEOUT).until(() -> played.append(2, 0, first, played.entry(2, 1)) == AppendResult.SUCCESS);
 
         assertThat(members()).containsExactlyInAnyOrderElementsOf(played.peers);
     }
