@@ -1,5 +1,6 @@
 package io.filereplication.orders;
 
+import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Set;
@@ -80,6 +81,17 @@ final class Checker {
         return committedConfigurations.isEmpty()
                 ? null
                 : committedConfigurations.lastEntry().getValue();
+    }
+
+    /** {@code files} are the sorted names of a log, such as {@code log_0-9} and {@code log_inprogress_10}. */
+    static boolean hasGap(List<String> files) {
+        for (int i = 1; i < files.size(); i++) {
+            long first = Long.parseLong(files.get(i).replaceAll("^\\D+|-.*", ""));
+            if (!files.get(i - 1).endsWith("-" + (first - 1))) {
+                return true;
+            }
+        }
+        return false;
     }
 
     void onSent(Node sender, Object request) {

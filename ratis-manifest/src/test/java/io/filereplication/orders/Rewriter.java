@@ -38,12 +38,16 @@ import org.apache.ratis.util.TimeDuration;
  */
 final class Rewriter {
     private static final String SERVER = "org.apache.ratis.server.impl.RaftServerImpl";
+    private static final String LOG_WORKER = "org.apache.ratis.server.raftlog.segmented.SegmentedRaftLogWorker";
     private static final String WORKAROUNDS = "io.filereplication.workaround.";
     private static final List<String> PAUSED = List.of(
             SERVER,
             "org.apache.ratis.server.impl.LeaderElection",
             "org.apache.ratis.server.impl.FollowerState",
             "org.apache.ratis.server.impl.SnapshotInstallationHandler",
+            "org.apache.ratis.server.impl.StateMachineUpdater",
+            LOG_WORKER,
+            LOG_WORKER + "$FinalizeLogSegment",
             "org.apache.ratis.server.leader.LogAppenderBase",
             "org.apache.ratis.grpc.server.GrpcLogAppender",
             WORKAROUNDS + "AppendEntriesFix",
@@ -55,7 +59,7 @@ final class Rewriter {
             WORKAROUNDS + "SnapshotConfigurationFix");
     /** The methods that change the state of Raft, or read what another thread changes. */
     private static final Pattern STEPS = Pattern.compile("(append|change|update|init|truncate|reject|shutdown"
-            + "|newAppend|persist|grant|reload|getLastEntry|getCurrentTerm|getFlushIndex|getTermIndex"
+            + "|newAppend|persist|grant|reload|purge|execute|getLastEntry|getCurrentTerm|getFlushIndex|getTermIndex"
             + "|getEntryWithData|getPrevious).*");
 
     private static final ClassDesc PROBES = describe(Probes.class);

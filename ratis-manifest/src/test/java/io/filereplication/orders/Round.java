@@ -134,13 +134,16 @@ final class Round {
         cluster.start(node);
     }
 
-    private void stopAll() throws InterruptedException {
+    private void stopAll() throws IOException, InterruptedException {
         groups.forEach(SearchedGroup::end);
         List<Thread> stops = Node.SERVERS.stream()
                 .map(node -> Thread.ofPlatform().start(() -> cluster.stop(node)))
                 .toList();
         for (Thread stop : stops) {
             stop.join();
+        }
+        for (SearchedGroup group : groups) {
+            group.inspectStoredLogs();
         }
         Probes.clear();
     }

@@ -20,6 +20,8 @@ enum Rule {
     ACKNOWLEDGED_STAYS,
     /** The group does not close on a server that it lists, unless that server is being removed. */
     MEMBER_STAYS_OPEN,
+    /** The files of a member's log have no gap, with which its server would not start. */
+    LOG_HAS_NO_GAP,
     /** In a healthy network, all members apply a new entry, and finally have all files. */
     PROGRESS
 }

@@ -2,6 +2,7 @@ package io.filereplication.orders;
 
 import io.filereplication.workaround.ListenerFix;
 import io.filereplication.workaround.RemovedLeaderFix;
+import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -16,6 +17,7 @@ import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
 import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 
@@ -136,8 +138,24 @@ final class SearchedGroup {
     /** Reports the first violation, and ends the search in this group. */
     void fail(Rule rule, String details) {
         if (isOver.compareAndSet(false, true)) {
-            tally.report(rule + " in " + kind + " " + id + ": " + details, history + states());
+            report(rule, details);
         }
+    }
+
+    /** Call this after the servers have stopped, because a listing during a purge can show a gap. */
+    void inspectStoredLogs() throws IOException {
+        for (RaftServer.Division member : members.values()) {
+            List<String> files = LogSegmentPath.getLogSegmentPaths(member.getRaftStorage()).stream()
+                    .map(segment -> segment.getPath().toFile().getName())
+                    .toList();
+            if (Checker.hasGap(files)) {
+                report(Rule.LOG_HAS_NO_GAP, member.getId() + " has the files " + files);
+            }
+        }
+    }
+
+    private void report(Rule rule, String details) {
+        tally.report(rule + " in " + kind + " " + id + ": " + details, history + states());
     }
 
     private String states() {
