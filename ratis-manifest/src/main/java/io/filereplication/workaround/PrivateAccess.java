@@ -12,11 +12,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Queue;
 import java.util.concurrent.ConcurrentMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.locks.Lock;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -33,6 +35,7 @@ import org.apache.ratis.server.raftlog.RaftLogIndex;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.util.AwaitToRun;
+import org.apache.ratis.util.DataQueue;
 import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.MemoizedCheckedSupplier;
 import org.apache.ratis.util.MemoizedSupplier;
@@ -247,6 +250,14 @@ public final class PrivateAccess {
             method("ServerState", "getStateMachineUpdater", Object.class),
             field("StateMachineUpdater", "state", Enum.class));
 
+    static final PrivateAccess LOG_QUEUE = new PrivateAccess(
+            "a member that gets a snapshot may close its group, or keep old log segments with which it does not start",
+            "restart that member then, after you have moved away the segments before a gap",
+            field("server.raftlog.segmented.SegmentedRaftLog", "fileLogWorker", Object.class),
+            field("server.raftlog.segmented.SegmentedRaftLogWorker", "queue", DataQueue.class),
+            field("util.DataBlockingQueue", "lock", Lock.class),
+            field("util.DataQueue", "q", Queue.class));
+
     static final PrivateAccess SNAPSHOT_CONFIGURATION = new PrivateAccess(
             "a member that gets a snapshot may close its group, and rejects the snapshot of a leader that is being removed",
             "restart such a member, and transfer the leadership before you remove the leader",
@@ -287,6 +298,7 @@ public final class PrivateAccess {
             CAMPAIGN_END,
             ELECTION_PAUSE,
             SNAPSHOT_LOAD,
+            LOG_QUEUE,
             SNAPSHOT_CONFIGURATION,
             LISTENER_STAGING,
             LISTENER_ROLE,

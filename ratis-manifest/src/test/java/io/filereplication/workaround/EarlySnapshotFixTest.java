@@ -16,11 +16,14 @@ import org.apache.ratis.proto.RaftProtos.InstallSnapshotResult;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachineStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
+import org.apache.ratis.util.CodeInjectionForTesting;
 import org.apache.ratis.util.LifeCycle;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -28,6 +31,8 @@ import org.junit.jupiter.api.Test;
 
 @Tag("slow")
 class EarlySnapshotFixTest {
+    private static final String LOG_WRITER = "SegmentedRaftLogWorker.runWorker";
+
     private final PlayedPeers played = new PlayedPeers();
     private final CompletableFuture<Boolean> loading = new CompletableFuture<>();
     private final CompletableFuture<Boolean> released = new CompletableFuture<>();
@@ -35,6 +40,7 @@ class EarlySnapshotFixTest {
     @AfterEach
     void stop() throws IOException {
         released.complete(true);
+        CodeInjectionForTesting.remove(LOG_WRITER);
         played.close();
     }
 
@@ -54,6 +60,61 @@ class EarlySnapshotFixTest {
                 .until(() -> played.installSnapshot(endOfSecond) == InstallSnapshotResult.SUCCESS);
         assertThat(played.append(1, 10, endOfSecond, played.entry(1, 10))).isEqualTo(AppendResult.SUCCESS);
         await().atMost(TIMEOUT).until(() -> played.division().getInfo().getLastAppliedIndex() == 10);
+    }
+
+    /** Ratis would drop the task that closes the old segment, and then close the group at the next entry. */
+    @Test
+    void aSnapshotWaitsUntilThePreviousOneHasRemovedTheOldLog() throws Exception {
+        LogEntryProto endOfSecond = played.entry(2, 9);
+        restartWithTwoSegmentsAndAStalledWorker(new LoadingMachine(() -> {}));
+        assertThat(played.installSnapshot(played.entry(2, 5))).isEqualTo(InstallSnapshotResult.SUCCESS);
+
+        await().atMost(TIMEOUT)
+                .untilAsserted(() -> assertThatThrownBy(() -> played.installSnapshot(endOfSecond))
+                        .hasMessageContaining("old log"));
+        released.complete(true);
+
+        await().atMost(TIMEOUT)
+                .ignoreExceptions()
+                .until(() -> played.installSnapshot(endOfSecond) == InstallSnapshotResult.SUCCESS);
+        assertContinuesAcrossARestart(endOfSecond);
+    }
+
+    /** Ratis would drop the purge. Its segment would stay, and the server would not start because of the gap. */
+    @Test
+    void aPurgeThatBeginsDuringAnInstallationDeletesItsSegment() throws Exception {
+        LogEntryProto last = played.entry(2, 5);
+        RaftServerConfigKeys.Log.setPurgeGap(played.properties, 1);
+        restartWithTwoSegmentsAndAStalledWorker(new LoadingMachine(() -> {}) {
+            @Override
+            public void pause() {
+                // The apply thread purges after a snapshot of its own, for which this method waits.
+                assertThatCode(() -> assertThat(played.log().purge(0)).isNotDone())
+                        .doesNotThrowAnyException();
+                super.pause();
+            }
+        });
+
+        assertThat(played.installSnapshot(last)).isEqualTo(InstallSnapshotResult.SUCCESS);
+        released.complete(true);
+
+        assertContinuesAcrossARestart(last);
+    }
+
+    private void restartWithTwoSegmentsAndAStalledWorker(LoadingMachine machine) throws Exception {
+        played.startApplicationGroup(new LoadingMachine(() -> {}), played.peers);
+        assertThat(played.append(2, -1, null, played.entry(1, 0), played.entry(2, 1)))
+                .isEqualTo(AppendResult.SUCCESS);
+        CodeInjectionForTesting.put(LOG_WRITER, (_, _, _) -> released.join());
+        played.restartApplicationGroup(machine);
+    }
+
+    private void assertContinuesAcrossARestart(LogEntryProto endOfSnapshot) throws Exception {
+        LogEntryProto first = played.entry(2, endOfSnapshot.getIndex() + 1);
+        LogEntryProto second = played.entry(2, first.getIndex() + 1);
+        await().atMost(TIMEOUT).until(() -> played.append(2, -1, endOfSnapshot, first) == AppendResult.SUCCESS);
+        played.restartApplicationGroup(new LoadingMachine(() -> {}));
+        assertThat(played.append(2, -1, first, second)).isEqualTo(AppendResult.SUCCESS);
     }
 
     @Test
@@ -103,6 +164,10 @@ class EarlySnapshotFixTest {
         public void initialize(RaftServer server, RaftGroupId id, RaftStorage raft) throws IOException {
             super.initialize(server, id, raft);
             storage.init(raft);
+            SnapshotInfo stored = storage.loadLatestSnapshot();
+            if (stored != null) {
+                setLastAppliedTermIndex(stored.getTermIndex());
+            }
             getLifeCycle().startAndTransition(() -> {});
         }
 
