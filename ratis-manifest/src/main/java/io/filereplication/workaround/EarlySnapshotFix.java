@@ -1,16 +1,11 @@
 package io.filereplication.workaround;
 
-import java.util.ArrayDeque;
-import java.util.Queue;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.locks.Lock;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.util.AutoCloseableLock;
-import org.apache.ratis.util.DataQueue;
 import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 
@@ -51,48 +46,13 @@ public final class EarlySnapshotFix extends SnapshotInterceptor {
             call.reject("Has not written its log entries yet");
         } else if (isLoadingSnapshot(division)) {
             call.reject("Is still loading the previous snapshot");
-        } else if (hasQueuedTasks(division)) {
+        } else if (LogQueue.hasTasks(division)) {
+            // The task that closes the old log would set the flush index back. It runs while its purge is queued.
             call.reject("Is still removing old log segments");
         } else {
-            keepFutureTasks(division);
+            LogQueue.keepTasks(division);
         }
         return request;
-    }
-
-    /**
-     * A purge follows the task that closes the old segment after an installation. So with an empty queue, that task has
-     * ended, and cannot set the flush index back.
-     */
-    private static boolean hasQueuedTasks(RaftServer.Division division) {
-        AtomicBoolean hasTasks = new AtomicBoolean();
-        PrivateAccess.LOG_QUEUE.use(
-                division, ratis -> hasTasks.set(!queue(ratis, division).isEmpty()));
-        return hasTasks.get();
-    }
-
-    private static void keepFutureTasks(RaftServer.Division division) {
-        PrivateAccess.LOG_QUEUE.use(division, ratis -> {
-            DataQueue<?> queue = queue(ratis, division);
-            try (var _ = AutoCloseableLock.acquire((Lock) ratis.call(queue, "lock"))) {
-                ratis.set(queue, "q", new KeptTasks((Queue<?>) ratis.call(queue, "q")));
-            }
-        });
-    }
-
-    private static DataQueue<?> queue(PrivateAccess ratis, RaftServer.Division division)
-            throws ReflectiveOperationException {
-        return (DataQueue<?>) ratis.call(ratis.call(division.getRaftLog(), "fileLogWorker"), "queue");
-    }
-
-    /** Only an installation clears the queue. Ratis still resets its count of bytes, which only entries increase. */
-    @SuppressWarnings("serial") // Never serialized.
-    private static final class KeptTasks extends ArrayDeque<Object> {
-        KeptTasks(Queue<?> tasks) {
-            super(tasks);
-        }
-
-        @Override
-        public void clear() {}
     }
 
     /** The state machine's life cycle would not tell, because an application may pause it for its own transfer. */

@@ -28,6 +28,8 @@ import org.apache.ratis.util.LifeCycle;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 @Tag("slow")
 class EarlySnapshotFixTest {
@@ -101,20 +103,37 @@ class EarlySnapshotFixTest {
         assertContinuesAcrossARestart(last);
     }
 
+    /** Ratis would keep the open segment, and reject each entry because of the gap after it. */
+    @ParameterizedTest
+    @ValueSource(longs = {2, 3})
+    void aServerThatStopsBeforeItHasRemovedTheOldLogAcceptsEntries(long termOfSnapshot) throws Exception {
+        LogEntryProto last = played.entry(termOfSnapshot, 5);
+        restartWithTwoSegmentsAndAStalledWorker(new LoadingMachine(() -> {}));
+        assertThat(played.installSnapshot(last)).isEqualTo(InstallSnapshotResult.SUCCESS);
+        CodeInjectionForTesting.remove(LOG_WRITER);
+
+        played.restartApplicationGroup(new LoadingMachine(() -> {}));
+
+        assertContinuesAcrossARestart(last);
+    }
+
     private void restartWithTwoSegmentsAndAStalledWorker(LoadingMachine machine) throws Exception {
         played.startApplicationGroup(new LoadingMachine(() -> {}), played.peers);
         assertThat(played.append(2, -1, null, played.entry(1, 0), played.entry(2, 1)))
                 .isEqualTo(AppendResult.SUCCESS);
-        CodeInjectionForTesting.put(LOG_WRITER, (_, _, _) -> released.join());
+        CompletableFuture<Boolean> stalled = new CompletableFuture<>();
+        CodeInjectionForTesting.put(LOG_WRITER, (_, _, _) -> stalled.complete(true) && released.join());
         played.restartApplicationGroup(machine);
+        assertThat(stalled).succeedsWithin(TIMEOUT);
     }
 
     private void assertContinuesAcrossARestart(LogEntryProto endOfSnapshot) throws Exception {
-        LogEntryProto first = played.entry(2, endOfSnapshot.getIndex() + 1);
-        LogEntryProto second = played.entry(2, first.getIndex() + 1);
-        await().atMost(TIMEOUT).until(() -> played.append(2, -1, endOfSnapshot, first) == AppendResult.SUCCESS);
+        long term = endOfSnapshot.getTerm();
+        LogEntryProto first = played.entry(term, endOfSnapshot.getIndex() + 1);
+        LogEntryProto second = played.entry(term, first.getIndex() + 1);
+        await().atMost(TIMEOUT).until(() -> played.append(term, -1, endOfSnapshot, first) == AppendResult.SUCCESS);
         played.restartApplicationGroup(new LoadingMachine(() -> {}));
-        assertThat(played.append(2, -1, first, second)).isEqualTo(AppendResult.SUCCESS);
+        assertThat(played.append(term, -1, first, second)).isEqualTo(AppendResult.SUCCESS);
     }
 
     @Test
