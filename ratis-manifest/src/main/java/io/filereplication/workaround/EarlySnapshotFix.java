@@ -47,7 +47,7 @@ public final class EarlySnapshotFix extends SnapshotInterceptor {
         } else if (isLoadingSnapshot(division)) {
             call.reject("Is still loading the previous snapshot");
         } else if (LogQueue.hasTasks(division)) {
-            // The task that closes the old log would set the flush index back. It runs while its purge is queued.
+            // A running task that closes the old log could set the flush index back. Its purge is still queued then.
             call.reject("Is still removing old log segments");
         } else {
             LogQueue.keepTasks(division);

@@ -21,8 +21,7 @@ import org.slf4j.LoggerFactory;
  * the open segment (RATIS-2507).
  *
  * <p>{@link LogSegments} repairs a file group before its log is opened. An application's state machine has no such
- * step, so the fix repeats the last step of the installation before the first append. Runs inside
- * {@link LateAppendFix}, so no other request changes the log meanwhile.
+ * step, so the fix repeats the last step of the installation before the leader's first request.
  */
 public final class OldLogFix implements ServerInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(OldLogFix.class);
@@ -38,7 +37,7 @@ public final class OldLogFix implements ServerInterceptor {
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
         return new InterceptedCall<>(call, headers, handler, (message, _) -> {
-            if (message instanceof AppendEntriesRequestProto request && request.getEntriesCount() > 0) {
+            if (message instanceof AppendEntriesRequestProto request) {
                 removeOldLog(ProtoUtils.toRaftGroupId(request.getServerRequest().getRaftGroupId()));
             }
             return message;
@@ -47,24 +46,34 @@ public final class OldLogFix implements ServerInterceptor {
 
     private void removeOldLog(RaftGroupId group) {
         RaftServer.Division division = divisions.apply(group);
-        if (division == null || !AppendEntriesFix.hasOpenLog(division)) {
+        // A heartbeat comes without the group's lock, and usually need not wait for it.
+        if (division == null || !hasOldLog(division)) {
             return;
+        }
+        synchronized (division) {
+            if (hasOldLog(division)) {
+                RaftLog log = division.getRaftLog();
+                long snapshot = log.getSnapshotIndex();
+                LOG.warn(
+                        "{}: deletes its log, which the snapshot at {} has replaced", division.getMemberId(), snapshot);
+                LogQueue.keepTasks(division);
+                var _ = log.onSnapshotInstalled(snapshot);
+            }
+        }
+    }
+
+    private static boolean hasOldLog(RaftServer.Division division) {
+        if (!AppendEntriesFix.hasOpenLog(division)) {
+            return false;
         }
         RaftLog log = division.getRaftLog();
         long snapshot = log.getSnapshotIndex();
-        // The flush index is ahead of the entries only after a start. Later, the snapshot may not be installed yet.
+        // Ratis starts with the flush index at the snapshot. If they differ, the state machine may have a snapshot
+        // that Ratis has not installed yet.
         if (log.getFlushIndex() != snapshot) {
-            return;
+            return false;
         }
         TermIndex last = log.getLastEntryTermIndex();
-        if (last != null && last.getIndex() < snapshot) {
-            LOG.warn(
-                    "{}: deletes its log up to {}, which the snapshot at {} replaces",
-                    division.getMemberId(),
-                    last,
-                    snapshot);
-            LogQueue.keepTasks(division);
-            var _ = log.onSnapshotInstalled(snapshot);
-        }
+        return last != null && last.getIndex() < snapshot;
     }
 }

@@ -252,7 +252,7 @@ public final class PrivateAccess {
 
     static final PrivateAccess LOG_QUEUE = new PrivateAccess(
             "a member that gets a snapshot may close its group, or keep old log segments with which it does not start",
-            "restart that member then, after you have moved away the segments before a gap",
+            "restart that member then, and replace it if it does not start",
             field("server.raftlog.segmented.SegmentedRaftLog", "fileLogWorker", Object.class),
             field("server.raftlog.segmented.SegmentedRaftLogWorker", "queue", DataQueue.class),
             field("util.DataBlockingQueue", "lock", Lock.class),

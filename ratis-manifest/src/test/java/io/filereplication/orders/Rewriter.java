@@ -95,6 +95,13 @@ final class Rewriter {
                 code.with(element);
             });
         }
+        // Ratis waits 3 s for the worker. After a longer pause, it would change the files of the restarted server.
+        change(LOG_WORKER, "close", (code, element) -> {
+            if (element instanceof InvokeInstruction call && call.name().equalsString("multiply")) {
+                code.loadConstant(30.0).dmul();
+            }
+            code.with(element);
+        });
         change(SERVER, "close", probeFirst("beforeClose", DIVISION));
         change(SERVER, "applyLogToStateMachine", probeFirst("beforeApply", DIVISION, describe(LogEntryProto.class)));
     }

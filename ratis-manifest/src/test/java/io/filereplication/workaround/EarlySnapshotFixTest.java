@@ -14,22 +14,13 @@ import java.util.concurrent.TimeUnit;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotResult;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
-import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.protocol.TermIndex;
-import org.apache.ratis.server.storage.RaftStorage;
-import org.apache.ratis.statemachine.SnapshotInfo;
-import org.apache.ratis.statemachine.StateMachineStorage;
-import org.apache.ratis.statemachine.impl.BaseStateMachine;
-import org.apache.ratis.statemachine.impl.SimpleStateMachineStorage;
 import org.apache.ratis.util.CodeInjectionForTesting;
-import org.apache.ratis.util.LifeCycle;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
 @Tag("slow")
 class EarlySnapshotFixTest {
@@ -68,7 +59,7 @@ class EarlySnapshotFixTest {
     @Test
     void aSnapshotWaitsUntilThePreviousOneHasRemovedTheOldLog() throws Exception {
         LogEntryProto endOfSecond = played.entry(2, 9);
-        restartWithTwoSegmentsAndAStalledWorker(new LoadingMachine(() -> {}));
+        restartWithTwoSegmentsAndAStalledWorker(new LoadingMachine());
         assertThat(played.installSnapshot(played.entry(2, 5))).isEqualTo(InstallSnapshotResult.SUCCESS);
 
         await().atMost(TIMEOUT)
@@ -87,7 +78,7 @@ class EarlySnapshotFixTest {
     void aPurgeThatBeginsDuringAnInstallationDeletesItsSegment() throws Exception {
         LogEntryProto last = played.entry(2, 5);
         RaftServerConfigKeys.Log.setPurgeGap(played.properties, 1);
-        restartWithTwoSegmentsAndAStalledWorker(new LoadingMachine(() -> {}) {
+        restartWithTwoSegmentsAndAStalledWorker(new LoadingMachine() {
             @Override
             public void pause() {
                 // The apply thread purges after a snapshot of its own, for which this method waits.
@@ -103,22 +94,8 @@ class EarlySnapshotFixTest {
         assertContinuesAcrossARestart(last);
     }
 
-    /** Ratis would keep the open segment, and reject each entry because of the gap after it. */
-    @ParameterizedTest
-    @ValueSource(longs = {2, 3})
-    void aServerThatStopsBeforeItHasRemovedTheOldLogAcceptsEntries(long termOfSnapshot) throws Exception {
-        LogEntryProto last = played.entry(termOfSnapshot, 5);
-        restartWithTwoSegmentsAndAStalledWorker(new LoadingMachine(() -> {}));
-        assertThat(played.installSnapshot(last)).isEqualTo(InstallSnapshotResult.SUCCESS);
-        CodeInjectionForTesting.remove(LOG_WRITER);
-
-        played.restartApplicationGroup(new LoadingMachine(() -> {}));
-
-        assertContinuesAcrossARestart(last);
-    }
-
     private void restartWithTwoSegmentsAndAStalledWorker(LoadingMachine machine) throws Exception {
-        played.startApplicationGroup(new LoadingMachine(() -> {}), played.peers);
+        played.startApplicationGroup(new LoadingMachine(), played.peers);
         assertThat(played.append(2, -1, null, played.entry(1, 0), played.entry(2, 1)))
                 .isEqualTo(AppendResult.SUCCESS);
         CompletableFuture<Boolean> stalled = new CompletableFuture<>();
@@ -132,7 +109,7 @@ class EarlySnapshotFixTest {
         LogEntryProto first = played.entry(term, endOfSnapshot.getIndex() + 1);
         LogEntryProto second = played.entry(term, first.getIndex() + 1);
         await().atMost(TIMEOUT).until(() -> played.append(term, -1, endOfSnapshot, first) == AppendResult.SUCCESS);
-        played.restartApplicationGroup(new LoadingMachine(() -> {}));
+        played.restartApplicationGroup(new LoadingMachine());
         assertThat(played.append(term, -1, first, second)).isEqualTo(AppendResult.SUCCESS);
     }
 
@@ -141,7 +118,7 @@ class EarlySnapshotFixTest {
         LogEntryProto applied = played.entry(1, 0);
         LogEntryProto last = played.entry(1, 5);
         played.startApplicationGroup(
-                new LoadingMachine(() -> {}) {
+                new LoadingMachine() {
                     @Override
                     public void pause() {
                         assertThatCode(() -> Files.write(membersFile(), applied.toByteArray()))
@@ -169,44 +146,5 @@ class EarlySnapshotFixTest {
         released.copy()
                 .completeOnTimeout(false, 2 * TIMEOUT.toSeconds(), TimeUnit.SECONDS)
                 .join();
-    }
-
-    private static class LoadingMachine extends BaseStateMachine {
-        private final SimpleStateMachineStorage storage = new SimpleStateMachineStorage();
-        private final Runnable afterLoad;
-
-        LoadingMachine(Runnable afterLoad) {
-            this.afterLoad = afterLoad;
-        }
-
-        @Override
-        public void initialize(RaftServer server, RaftGroupId id, RaftStorage raft) throws IOException {
-            super.initialize(server, id, raft);
-            storage.init(raft);
-            SnapshotInfo stored = storage.loadLatestSnapshot();
-            if (stored != null) {
-                setLastAppliedTermIndex(stored.getTermIndex());
-            }
-            getLifeCycle().startAndTransition(() -> {});
-        }
-
-        @Override
-        public void pause() {
-            if (getLifeCycle().compareAndTransition(LifeCycle.State.RUNNING, LifeCycle.State.PAUSING)) {
-                getLifeCycle().transition(LifeCycle.State.PAUSED);
-            }
-        }
-
-        @Override
-        public void reinitialize() {
-            setLastAppliedTermIndex(storage.loadLatestSnapshot().getTermIndex());
-            afterLoad.run();
-            getLifeCycle().startAndTransition(() -> {});
-        }
-
-        @Override
-        public StateMachineStorage getStateMachineStorage() {
-            return storage;
-        }
     }
 }

@@ -23,6 +23,7 @@ import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.FileChunkProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotReplyProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.NotificationProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.SnapshotChunkProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotResult;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
@@ -204,6 +205,18 @@ final class PlayedPeers implements AutoCloseable {
                         .addFileChunks(file)
                         .setDone(true))
                 .setLastRaftConfigurationLogEntryProto(last.toBuilder().clearTerm())
+                .build();
+        return replyTo(call(RaftServerProtocolServiceGrpc.newStub(channel)::installSnapshot, request))
+                .getResult();
+    }
+
+    /** Tells the server to get a snapshot that ends with {@code last}, as a leader that sends none does. */
+    InstallSnapshotResult notifyOfSnapshot(LogEntryProto last) throws Exception {
+        TermIndex first = TermIndex.valueOf(last.getTerm(), last.getIndex() + 1);
+        InstallSnapshotRequestProto request = InstallSnapshotRequestProto.newBuilder()
+                .setServerRequest(fromLeader(last.getTerm()))
+                .setLeaderTerm(last.getTerm())
+                .setNotification(NotificationProto.newBuilder().setFirstAvailableTermIndex(first.toProto()))
                 .build();
         return replyTo(call(RaftServerProtocolServiceGrpc.newStub(channel)::installSnapshot, request))
                 .getResult();

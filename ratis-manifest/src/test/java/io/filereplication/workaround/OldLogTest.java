@@ -1,0 +1,149 @@
+package io.filereplication.workaround;
+
+import static io.filereplication.workaround.PlayedPeers.TIMEOUT;
+import static io.filereplication.workaround.PlayedPeers.entry;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import java.io.IOException;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotResult;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.proto.RaftProtos.MetadataProto;
+import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.util.CodeInjectionForTesting;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Tests the log that a follower has before a snapshot, with {@link OldLogFix} and {@link InstalledSnapshotFix}. */
+@Tag("slow")
+class OldLogTest {
+    private static final String LOG_WRITER = "SegmentedRaftLogWorker.runWorker";
+
+    private final PlayedPeers played = new PlayedPeers();
+    private final List<RaftPeer> otherMembers = played.peers.subList(0, 2);
+    private final Semaphore stalledWorkers = new Semaphore(0);
+    private final CompletableFuture<Boolean> released = new CompletableFuture<>();
+
+    @AfterEach
+    void stop() throws IOException {
+        released.complete(true);
+        CodeInjectionForTesting.remove(LOG_WRITER);
+        played.close();
+    }
+
+    /** Ratis would keep the open segment, and reject each entry because of the gap after it. */
+    @ParameterizedTest
+    @ValueSource(longs = {2, 3})
+    void aServerThatStopsBeforeItHasRemovedTheOldLogAcceptsEntries(long term) throws Exception {
+        LogEntryProto last = played.entry(term, 5);
+        LogEntryProto next = played.entry(term, 6);
+        startWith(played.entry(1, 0), played.entry(2, 1));
+        restartWithAStalledWorker();
+        assertThat(played.installSnapshot(last)).isEqualTo(InstallSnapshotResult.SUCCESS);
+        restartWithAStalledWorker(); // The purge of the closed segment stays in the queue.
+
+        assertThat(played.append(term, 5, last)).isEqualTo(AppendResult.SUCCESS);
+        assertThat(played.log().getLastEntryTermIndex()).isNull();
+
+        released.complete(true);
+        await().atMost(TIMEOUT).until(() -> played.append(term, 5, last, next) == AppendResult.SUCCESS);
+        played.restartApplicationGroup(new LoadingMachine());
+        assertThat(played.log().getStartIndex()).isEqualTo(6);
+    }
+
+    /** At its start, Ratis would prefer the members of the log, or fail if both have the same index. */
+    @ParameterizedTest
+    @ValueSource(longs = {1, 2})
+    void membersThatWereNeverCommittedDoNotReturnWithTheOldLog(long indexOfLeadersMembers) throws Exception {
+        LogEntryProto members = played.entry(2, indexOfLeadersMembers);
+        startWith(played.entry(1, 0), metadata(1, 1), entry(1, 2, otherMembers));
+
+        await().atMost(TIMEOUT).ignoreExceptions().until(() -> played.sendSnapshot(2, metadata(2, 5), members) != null);
+        played.restartApplicationGroup(new LoadingMachine());
+
+        assertThat(played.division().getRaftConf().getCurrentPeers()).containsExactlyInAnyOrderElementsOf(played.peers);
+    }
+
+    /** A leader that has just been deposed sends its successor's term with its own snapshot and members. */
+    @ParameterizedTest
+    @ValueSource(longs = {1, 3})
+    void membersThatMayBeCommittedStayInTheLog(long endOfSnapshot) throws Exception {
+        LogEntryProto members = endOfSnapshot == 1 ? played.entry(1, 0) : entry(1, 2, otherMembers.reversed());
+        LogEntryProto kept = entry(1, 2, otherMembers);
+        startWith(played.entry(1, 0), metadata(1, 1), kept);
+
+        played.sendSnapshot(2, metadata(1, endOfSnapshot), members);
+
+        assertThat(played.log().getLastEntryTermIndex()).isEqualTo(TermIndex.valueOf(kept));
+    }
+
+    /** The notification has passed the gate before the entries arrived. Ratis would close the group at the next one. */
+    @ParameterizedTest
+    @ValueSource(longs = {0, 1})
+    void aDownloadThatTheLogHasOvertakenIsNotInstalled(long commit) throws Exception {
+        LogEntryProto endOfSnapshot = played.entry(1, 1);
+        LogEntryProto last = played.entry(1, 2);
+        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(played.properties, false);
+        played.startApplicationGroup(new DownloadingMachine(TermIndex.valueOf(endOfSnapshot)), played.peers);
+        assertThat(played.append(1, commit, null, played.entry(1, 0), endOfSnapshot, last))
+                .isEqualTo(AppendResult.SUCCESS);
+
+        assertThatThrownBy(() -> played.notifyOfSnapshot(endOfSnapshot)).hasMessageContaining("Has the entries");
+
+        assertThat(played.append(1, 2, last, played.entry(1, 3))).isEqualTo(AppendResult.SUCCESS);
+    }
+
+    private void startWith(LogEntryProto... entries) throws Exception {
+        played.startApplicationGroup(new LoadingMachine(), played.peers);
+        assertThat(played.append(entries[entries.length - 1].getTerm(), -1, null, entries))
+                .isEqualTo(AppendResult.SUCCESS);
+    }
+
+    private void restartWithAStalledWorker() throws Exception {
+        CodeInjectionForTesting.put(LOG_WRITER, (_, _, _) -> {
+            stalledWorkers.release();
+            return released.join();
+        });
+        played.restartApplicationGroup(new LoadingMachine());
+        assertThat(stalledWorkers.tryAcquire(TIMEOUT.toSeconds(), TimeUnit.SECONDS))
+                .isTrue();
+    }
+
+    /** An entry that names no members. */
+    private static LogEntryProto metadata(long term, long index) {
+        return LogEntryProto.newBuilder()
+                .setTerm(term)
+                .setIndex(index)
+                .setMetadataEntry(MetadataProto.getDefaultInstance())
+                .build();
+    }
+
+    private static final class DownloadingMachine extends LoadingMachine implements InstalledSnapshotFix.Downloading {
+        private final TermIndex downloaded;
+
+        DownloadingMachine(TermIndex downloaded) {
+            this.downloaded = downloaded;
+        }
+
+        @Override
+        public TermIndex downloaded() {
+            return downloaded;
+        }
+
+        @Override
+        public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+            return CompletableFuture.completedFuture(downloaded);
+        }
+    }
+}
