@@ -5,14 +5,11 @@ import java.util.Map;
 import java.util.WeakHashMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
-import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
-import org.apache.ratis.proto.RaftProtos.LogEntryProto.LogEntryBodyCase;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
-import org.apache.ratis.server.raftlog.LogEntryHeader;
 import org.apache.ratis.server.raftlog.LogProtoUtils;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.raftlog.RaftLogIOException;
@@ -41,12 +38,15 @@ import org.slf4j.LoggerFactory;
  * on this server at the next entry. Entries can also arrive after the gate of a download has passed a notification. The
  * fix then rejects the notification, so that the gate decides again.
  *
- * <p>The fix also removes a configuration that was never committed, before {@link SnapshotConfigurationFix} stores the
- * leader's. If the server stopped with both, Ratis would start with the wrong one, or fail. Runs inside
- * {@link LateAppendFix}, so no entry arrives meanwhile.
+ * <p>The leader's configuration is committed too, if the snapshot covers it. If the log has another entry there, the
+ * fix truncates it in the same way, before {@link SnapshotConfigurationFix} stores the leader's members. Otherwise a
+ * server that stops during the transfer could start with members that were never committed.
+ *
+ * <p>Runs inside {@link LateAppendFix}, so no entry arrives meanwhile.
  */
 public final class InstalledSnapshotFix extends SnapshotInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(InstalledSnapshotFix.class);
+    private static final String TRUNCATES = "Removes log entries that were never committed";
 
     /** A state machine that downloads a snapshot before Ratis installs it. */
     public interface Downloading {
@@ -84,20 +84,32 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
         RaftLog log = division.getRaftLog();
         Downloading downloading = request.hasSnapshotChunk() ? null : downloading(division);
         TermIndex end = downloading == null ? endOfSnapshot(request, division) : downloading.downloaded();
-        if (isTruncating(log) || truncatesReplacedEntries(request, end, division)) {
-            call.reject("Removes log entries that were never committed");
-        } else if (end != null && hasEntries(log, end)) {
+        if (isTruncating(log)) {
+            call.reject(TRUNCATES);
+            return request;
+        }
+        if (end == null) {
+            return request;
+        }
+        if (end.getIndex() <= log.getLastCommittedIndex() || log.contains(end)) {
             log.updateCommitIndex(end.getIndex(), end.getTerm(), false);
             // Ratis compares only a chunk with the commit index, and would install the download.
             if (downloading != null || log.getLastCommittedIndex() < end.getIndex()) {
                 call.reject("Has the entries of the snapshot already");
             }
+            return request;
+        }
+        // The state machine's own snapshot says nothing about this sender, who may have been deposed.
+        boolean hasSenderCommittedEnd = request.hasSnapshotChunk() || downloading != null;
+        TermIndex replaced = hasSenderCommittedEnd ? rivalOfConfiguration(request, end, log) : null;
+        if (replaced == null) {
+            replaced = log.getTermIndex(end.getIndex());
+        }
+        if (replaced != null) {
+            truncate(division, replaced);
+            call.reject(TRUNCATES);
         }
         return request;
-    }
-
-    private static boolean hasEntries(RaftLog log, TermIndex end) {
-        return end.getIndex() <= log.getLastCommittedIndex() || log.contains(end);
     }
 
     private boolean isTruncating(RaftLog log) {
@@ -105,67 +117,44 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
         return before != null && !before.isDone();
     }
 
-    /** Returns true if the request shows that the log has such entries. */
-    private boolean truncatesReplacedEntries(
-            InstallSnapshotRequestProto request, @Nullable TermIndex end, RaftServer.Division division) {
+    /** A failed log would only pretend to truncate, but {@link EarlySnapshotFix} rejects its requests. */
+    private void truncate(RaftServer.Division division, TermIndex first) {
         RaftLog log = division.getRaftLog();
-        TermIndex replaced = replacedConfiguration(request, division);
-        if (replaced == null && end != null && !hasEntries(log, end)) {
-            replaced = log.getTermIndex(end.getIndex());
-        }
-        if (replaced == null) {
-            return false;
-        }
-        // A failed log would only pretend to truncate, but EarlySnapshotFix rejects its requests.
         LOG.warn(
                 "{}: gets a snapshot, and removes its log from {} on, which was never committed",
                 division.getMemberId(),
-                replaced);
+                first);
         try {
-            truncations.put(log, log.truncate(replaced.getIndex()));
+            truncations.put(log, log.truncate(first.getIndex()));
         } catch (IllegalStateException e) {
             LOG.debug("Another thread writes to the log just now", e);
         }
-        return true;
     }
 
     /**
-     * Returns the first configuration of this log that lies between the leader's newest one and the end of its
-     * snapshot, or null. The leader has other entries there, and they are committed.
+     * Returns the entry that this log has in place of the sender's configuration, if the snapshot proves that this
+     * configuration is committed. Otherwise returns null. Compares the members, because Ratis sends no term for them.
      */
-    private static @Nullable TermIndex replacedConfiguration(
-            InstallSnapshotRequestProto request, RaftServer.Division division) {
-        RaftLog log = division.getRaftLog();
-        LogEntryProto newest = request.getLastRaftConfigurationLogEntryProto();
-        long firstUncommitted = Math.max(log.getStartIndex(), log.getLastCommittedIndex() + 1);
-        long from = Math.max(newest.getIndex(), firstUncommitted);
-        long afterSnapshot = request.hasSnapshotChunk()
-                ? request.getSnapshotChunk().getTermIndex().getIndex() + 1
-                : request.getNotification().getFirstAvailableTermIndex().getIndex();
-        boolean isFormerLeader = request.getLeaderTerm() < division.getInfo().getCurrentTerm();
-        if (isFormerLeader || !newest.hasConfigurationEntry() || from >= afterSnapshot) {
+    private static @Nullable TermIndex rivalOfConfiguration(
+            InstallSnapshotRequestProto request, TermIndex end, RaftLog log) {
+        LogEntryProto sent = request.getLastRaftConfigurationLogEntryProto();
+        if (!sent.hasConfigurationEntry()
+                || sent.getIndex() > end.getIndex()
+                || sent.getIndex() <= log.getLastCommittedIndex()) {
             return null;
         }
-        return Stream.of(log.getEntries(from, afterSnapshot))
-                .filter(entry -> entry.getLogEntryBodyCase() == LogEntryBodyCase.CONFIGURATIONENTRY)
-                // This leader may have appended a configuration after it has built the request.
-                .filter(entry -> entry.getTerm() < request.getLeaderTerm())
-                .filter(entry -> entry.getIndex() > newest.getIndex() || hasOtherMembers(log, newest))
-                .map(LogEntryHeader::getTermIndex)
-                .findFirst()
-                .orElse(null);
-    }
-
-    /** The terms cannot tell, because a leader that has just been deposed sends the term of its successor. */
-    private static boolean hasOtherMembers(RaftLog log, LogEntryProto newest) {
         try {
-            LogEntryProto own = log.get(newest.getIndex());
-            return own != null
-                    && !LogProtoUtils.toRaftConfiguration(own).equals(LogProtoUtils.toRaftConfiguration(newest));
+            LogEntryProto own = log.get(sent.getIndex());
+            return own == null || hasSameMembers(own, sent) ? null : TermIndex.valueOf(own);
         } catch (RaftLogIOException e) {
             LOG.debug("The snapshot will replace an entry that cannot be read", e);
-            return false;
+            return null;
         }
+    }
+
+    private static boolean hasSameMembers(LogEntryProto own, LogEntryProto sent) {
+        return own.hasConfigurationEntry()
+                && LogProtoUtils.toRaftConfiguration(own).equals(LogProtoUtils.toRaftConfiguration(sent));
     }
 
     private @Nullable Downloading downloading(RaftServer.Division division) {

@@ -21,7 +21,7 @@ import org.slf4j.LoggerFactory;
  * the open segment (RATIS-2507).
  *
  * <p>{@link LogSegments} repairs a file group before its log is opened. An application's state machine has no such
- * step, so the fix repeats the last step of the installation before the leader's first request.
+ * step, so the fix repeats the last step of the installation before the leader's first heartbeat or entry.
  */
 public final class OldLogFix implements ServerInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(OldLogFix.class);
@@ -46,7 +46,7 @@ public final class OldLogFix implements ServerInterceptor {
 
     private void removeOldLog(RaftGroupId group) {
         RaftServer.Division division = divisions.apply(group);
-        // A heartbeat comes without the group's lock, and usually need not wait for it.
+        // Checks twice, because LateAppendFix does not take the group's lock for a heartbeat.
         if (division == null || !hasOldLog(division)) {
             return;
         }

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotResult;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
@@ -19,9 +20,12 @@ import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.statemachine.SnapshotInfo;
+import org.apache.ratis.statemachine.impl.FileListSnapshotInfo;
 import org.apache.ratis.util.CodeInjectionForTesting;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -75,17 +79,44 @@ class OldLogTest {
         assertThat(played.division().getRaftConf().getCurrentPeers()).containsExactlyInAnyOrderElementsOf(played.peers);
     }
 
-    /** A leader that has just been deposed sends its successor's term with its own snapshot and members. */
-    @ParameterizedTest
-    @ValueSource(longs = {1, 3})
-    void membersThatMayBeCommittedStayInTheLog(long endOfSnapshot) throws Exception {
-        LogEntryProto members = endOfSnapshot == 1 ? played.entry(1, 0) : entry(1, 2, otherMembers.reversed());
-        LogEntryProto kept = entry(1, 2, otherMembers);
-        startWith(played.entry(1, 0), metadata(1, 1), kept);
+    /**
+     * A leader that has just been deposed sends its successor's term with its own members, and a leader of 2.0.0 may
+     * have fallen back to earlier ones. Neither request proves that an entry was replaced.
+     */
+    @Test
+    void entriesThatMayBeCommittedStay() throws Exception {
+        LogEntryProto first = played.entry(1, 0);
+        LogEntryProto change = entry(2, 2, otherMembers);
+        LogEntryProto last = metadata(2, 3);
+        startWith(first, metadata(1, 1), change, last);
 
-        played.sendSnapshot(2, metadata(1, endOfSnapshot), members);
+        played.sendSnapshot(3, metadata(2, 5), first);
+        played.sendSnapshot(3, metadata(2, 5), entry(2, 2, otherMembers.reversed()));
+        played.sendSnapshot(3, metadata(1, 1), played.entry(1, 2));
 
-        assertThat(played.log().getLastEntryTermIndex()).isEqualTo(TermIndex.valueOf(kept));
+        assertThat(played.log().getLastEntryTermIndex()).isEqualTo(TermIndex.valueOf(last));
+    }
+
+    /** The state machine has its snapshot from another leader than the sender, whose members were never committed. */
+    @Test
+    void aNotificationAloneTruncatesNothing() throws Exception {
+        LogEntryProto last = played.entry(2, 1);
+        AtomicReference<SnapshotInfo> installed = new AtomicReference<>();
+        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(played.properties, false);
+        played.startApplicationGroup(
+                new LoadingMachine() {
+                    @Override
+                    public SnapshotInfo getLatestSnapshot() {
+                        return installed.get();
+                    }
+                },
+                played.peers);
+        assertThat(played.append(2, -1, null, played.entry(1, 0), last)).isEqualTo(AppendResult.SUCCESS);
+        installed.set(new FileListSnapshotInfo(List.of(), 2, 5));
+
+        played.notifyOfSnapshot(metadata(3, 5), entry(1, 1, otherMembers));
+
+        assertThat(played.log().getLastEntryTermIndex()).isEqualTo(TermIndex.valueOf(last));
     }
 
     /** The notification has passed the gate before the entries arrived. Ratis would close the group at the next one. */
@@ -99,7 +130,7 @@ class OldLogTest {
         assertThat(played.append(1, commit, null, played.entry(1, 0), endOfSnapshot, last))
                 .isEqualTo(AppendResult.SUCCESS);
 
-        assertThatThrownBy(() -> played.notifyOfSnapshot(endOfSnapshot)).hasMessageContaining("Has the entries");
+        assertThatThrownBy(() -> played.notifyOfSnapshot(endOfSnapshot, last)).hasMessageContaining("Has the entries");
 
         assertThat(played.append(1, 2, last, played.entry(1, 3))).isEqualTo(AppendResult.SUCCESS);
     }

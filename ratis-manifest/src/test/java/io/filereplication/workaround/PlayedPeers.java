@@ -211,12 +211,13 @@ final class PlayedPeers implements AutoCloseable {
     }
 
     /** Tells the server to get a snapshot that ends with {@code last}, as a leader that sends none does. */
-    InstallSnapshotResult notifyOfSnapshot(LogEntryProto last) throws Exception {
+    InstallSnapshotResult notifyOfSnapshot(LogEntryProto last, LogEntryProto configuration) throws Exception {
         TermIndex first = TermIndex.valueOf(last.getTerm(), last.getIndex() + 1);
         InstallSnapshotRequestProto request = InstallSnapshotRequestProto.newBuilder()
                 .setServerRequest(fromLeader(last.getTerm()))
                 .setLeaderTerm(last.getTerm())
                 .setNotification(NotificationProto.newBuilder().setFirstAvailableTermIndex(first.toProto()))
+                .setLastRaftConfigurationLogEntryProto(configuration.toBuilder().clearTerm())
                 .build();
         return replyTo(call(RaftServerProtocolServiceGrpc.newStub(channel)::installSnapshot, request))
                 .getResult();
