@@ -35,12 +35,13 @@ import org.slf4j.LoggerFactory;
  * never committed. The fix removes them and rejects the snapshot, which the leader then sends again. Ratis now sees a
  * log that ends before the snapshot, and removes all of it. If the log has the same entry there, it needs no snapshot:
  * the fix tells Ratis that this entry is committed, and Ratis tells the leader. Otherwise Ratis would close the group
- * on this server at the next entry. Entries can also arrive after the gate of a download has passed a notification. The
- * fix then rejects the notification, so that the gate decides again.
+ * on this server at the next entry. The log can also reach the end of a downloaded snapshot after {@code SnapshotGate}
+ * has passed the leader's notification. The fix then rejects the notification, and the gate checks the next one.
  *
- * <p>The leader's configuration is committed too, if the snapshot covers it. If the log has another entry there, the
- * fix truncates it in the same way, before {@link SnapshotConfigurationFix} stores the leader's members. Otherwise a
- * server that stops during the transfer could start with members that were never committed.
+ * <p>If the snapshot covers the leader's configuration, and the log has another entry at that index, the fix truncates
+ * the log there, before {@link SnapshotConfigurationFix} stores the leader's members. Otherwise a server that stops
+ * during the transfer could start with members that were never committed. No entry can be lost, because the quorum that
+ * has committed the end of the snapshot does not include this server.
  *
  * <p>Runs inside {@link LateAppendFix}, so no entry arrives meanwhile.
  */
@@ -132,8 +133,8 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
     }
 
     /**
-     * Returns the entry that this log has in place of the sender's configuration, if the snapshot proves that this
-     * configuration is committed. Otherwise returns null. Compares the members, because Ratis sends no term for them.
+     * Returns the entry that this log has in place of a configuration that the snapshot covers, or null. Compares the
+     * voters, because Ratis sends the configuration without its term.
      */
     private static @Nullable TermIndex rivalOfConfiguration(
             InstallSnapshotRequestProto request, TermIndex end, RaftLog log) {
@@ -145,14 +146,18 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
         }
         try {
             LogEntryProto own = log.get(sent.getIndex());
-            return own == null || hasSameMembers(own, sent) ? null : TermIndex.valueOf(own);
+            // An entry that precedes the end of the snapshot in the same term is committed.
+            if (own == null || own.getTerm() == end.getTerm()) {
+                return null;
+            }
+            return hasSameVoters(own, sent) ? null : TermIndex.valueOf(own);
         } catch (RaftLogIOException e) {
             LOG.debug("The snapshot will replace an entry that cannot be read", e);
             return null;
         }
     }
 
-    private static boolean hasSameMembers(LogEntryProto own, LogEntryProto sent) {
+    private static boolean hasSameVoters(LogEntryProto own, LogEntryProto sent) {
         return own.hasConfigurationEntry()
                 && LogProtoUtils.toRaftConfiguration(own).equals(LogProtoUtils.toRaftConfiguration(sent));
     }

@@ -80,8 +80,8 @@ class OldLogTest {
     }
 
     /**
-     * A leader that has just been deposed sends its successor's term with its own members, and a leader of 2.0.0 may
-     * have fallen back to earlier ones. Neither request proves that an entry was replaced.
+     * A leader that has just been deposed sends its successor's term with its own members. A leader of 2.0.0 may have
+     * fallen back to earlier members, and any leader may have members from a snapshot request that its log lacks.
      */
     @Test
     void entriesThatMayBeCommittedStay() throws Exception {
@@ -90,8 +90,9 @@ class OldLogTest {
         LogEntryProto last = metadata(2, 3);
         startWith(first, metadata(1, 1), change, last);
 
-        played.sendSnapshot(3, metadata(2, 5), first);
-        played.sendSnapshot(3, metadata(2, 5), entry(2, 2, otherMembers.reversed()));
+        played.sendSnapshot(3, metadata(3, 5), first);
+        played.sendSnapshot(3, metadata(3, 5), entry(2, 2, otherMembers.reversed()));
+        played.sendSnapshot(3, metadata(2, 5), played.entry(1, 3));
         played.sendSnapshot(3, metadata(1, 1), played.entry(1, 2));
 
         assertThat(played.log().getLastEntryTermIndex()).isEqualTo(TermIndex.valueOf(last));
