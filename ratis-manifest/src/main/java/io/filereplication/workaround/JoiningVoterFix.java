@@ -2,17 +2,19 @@ package io.filereplication.workaround;
 
 import java.util.Collections;
 import java.util.Map;
-import java.util.Set;
 import java.util.WeakHashMap;
+import java.util.function.BinaryOperator;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
+import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
@@ -38,11 +40,11 @@ public final class JoiningVoterFix implements ServerInterceptor {
     private final Predicate<RaftGroupId> isFileGroup;
     private final Map<RaftServer.Division, ElectionPause> joining = Collections.synchronizedMap(new WeakHashMap<>());
     /**
-     * The servers of an application's groups that a leader has begun to fill. Such a log may end with members that are
-     * long gone, so only a leader may start the server. A file group has its own protection against that.
+     * The servers of an application's groups that a leader has begun to fill, each with that leader's term and commit
+     * index. A candidate with an older log may mean a former server with the same id, so it must not start this one. A
+     * file group has its own protection against that.
      */
-    private final Set<RaftServer.Division> filling =
-            Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
+    private final Map<RaftServer.Division, TermIndex> filling = Collections.synchronizedMap(new WeakHashMap<>());
 
     /**
      * @param divisions returns null for a group whose requests pass unchanged
@@ -84,18 +86,27 @@ public final class JoiningVoterFix implements ServerInterceptor {
     private void beforeFilling(AppendEntriesRequestProto request) {
         RaftServer.Division division = receiver(request.getServerRequest());
         if (division != null && !isFileGroup.test(division.getMemberId().getGroupId())) {
-            filling.add(division);
+            // The request's own commit index ends at its last entry.
+            long committed = request.getCommitInfosList().stream()
+                    .mapToLong(CommitInfoProto::getCommitIndex)
+                    .reduce(RaftLog.INVALID_LOG_INDEX, Math::max);
+            TermIndex reached = TermIndex.valueOf(request.getLeaderTerm(), committed);
+            filling.merge(division, reached, BinaryOperator.maxBy(TermIndex::compareTo));
         }
     }
 
     private void beforeVote(RequestVoteRequestProto request) {
         RaftServer.Division division = receiver(request.getServerRequest());
-        if (division == null || filling.contains(division) || !request.hasCandidateLastEntry()) {
+        if (division == null || !request.hasCandidateLastEntry()) {
+            return;
+        }
+        TermIndex candidate = TermIndex.valueOf(request.getCandidateLastEntry());
+        if (candidate.compareTo(filling.getOrDefault(division, candidate)) < 0) {
             return;
         }
         ElectionPause pause = pauseIfJoining(division);
         if (pause != null) {
-            StartingVoterFix.beforeVote(division, TermIndex.valueOf(request.getCandidateLastEntry()), pause);
+            StartingVoterFix.beforeVote(division, candidate, pause);
         }
     }
 

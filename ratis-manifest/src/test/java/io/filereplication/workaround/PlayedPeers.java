@@ -185,11 +185,12 @@ final class PlayedPeers implements AutoCloseable {
     }
 
     /** Sends the beginning of the log, as a leader does before it makes the server a member. */
-    AppendResult stage(LogEntryProto first) throws Exception {
+    AppendResult stage(long term, long committed, LogEntryProto first) throws Exception {
         AppendEntriesRequestProto request = AppendEntriesRequestProto.newBuilder()
-                .setServerRequest(fromLeader(first.getTerm()))
-                .setLeaderTerm(first.getTerm())
+                .setServerRequest(fromLeader(term))
+                .setLeaderTerm(term)
                 .setInitializing(true)
+                .addCommitInfos(ProtoUtils.toCommitInfoProto(peers.get(1), committed))
                 .addEntries(first)
                 .build();
         return replyTo(call(RaftServerProtocolServiceGrpc.newStub(channel)::appendEntries, request))

@@ -93,11 +93,21 @@ class StartingVoterFixTest {
 
     /** The beginning of the log may list a former server with the same id, and the candidate may be as outdated. */
     @Test
-    void aServerThatALeaderIsStillFillingDoesNotVote() throws Exception {
+    void aServerThatIsBeingFilledIgnoresACandidateThatLacksCommittedEntries() throws Exception {
         LogEntryProto first = entry(1, 0, all);
-        assertThat(played.stage(first)).isEqualTo(AppendResult.SUCCESS);
+        assertThat(played.stage(2, 7, first)).isEqualTo(AppendResult.SUCCESS);
 
-        assertThatThrownBy(() -> votesFor(first)).hasMessageContaining("STARTING");
+        for (LogEntryProto outdated : List.of(first, entry(1, 9, all), entry(2, 6, all))) {
+            assertThatThrownBy(() -> replyTo(played.requestVote(3, outdated))).hasMessageContaining("STARTING");
+        }
+    }
+
+    /** The leader has sent the joint entry to an old voter, and has failed before it could start the new one. */
+    @Test
+    void aServerThatIsBeingFilledVotesForACandidateThatHasItsAddition() throws Exception {
+        assertThat(played.stage(1, 0, entry(1, 0, others))).isEqualTo(AppendResult.SUCCESS);
+
+        assertThat(votesFor(joint(1, others, all))).isTrue();
     }
 
     private static LogEntryProto joint(long index, List<RaftPeer> oldVoters, List<RaftPeer> newVoters) {
