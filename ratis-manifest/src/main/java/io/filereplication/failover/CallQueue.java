@@ -11,17 +11,33 @@ import java.util.function.Supplier;
 
 /** The calls that wait for the writer's thread, and those of its running batch. Thread-safe. */
 final class CallQueue<E> {
+    static final int MAX_COMMANDS = 1024;
+    static final long MAX_BYTES_OF_COMMANDS = 32L * OneWriter.MAX_COMMAND_BYTES;
+
     private final Queue<Call<E>> waiting = new ArrayDeque<>();
     private final List<Call<E>> begun = new ArrayList<>();
     private boolean isClosed;
 
-    /** Returns false after {@link #close}. */
+    /** Returns false after {@link #close}, and for a command beyond the limits. */
     synchronized boolean add(Call<E> call) {
-        if (!isClosed) {
-            waiting.add(call);
-            notifyAll();
+        if (isClosed || (call instanceof Call.Command<E> command && !hasSpaceFor(command))) {
+            return false;
         }
-        return !isClosed;
+        waiting.add(call);
+        notifyAll();
+        return true;
+    }
+
+    private boolean hasSpaceFor(Call.Command<E> command) {
+        int count = 1;
+        long bytes = command.sizeBytes;
+        for (Call<E> call : waiting) {
+            if (call instanceof Call.Command<E> other) {
+                count++;
+                bytes += other.sizeBytes;
+            }
+        }
+        return count <= MAX_COMMANDS && bytes <= MAX_BYTES_OF_COMMANDS;
     }
 
     /** Returns false if the call no longer waits, because it has begun or failed, or its caller has given up. */

@@ -23,20 +23,31 @@ import org.jspecify.annotations.Nullable;
  * The place of one writer: its paths among the replicated files, its address, and its directory on this machine.
  *
  * @param prefix ends with a slash
+ * @param address null if the program has none
  */
-record Instance(FileReplication files, String prefix, FilePath token, String address, Path directory) {
+record Instance(
+        FileReplication files,
+        String prefix,
+        FilePath token,
+        @Nullable String address,
+        Path directory) {
     private static final String ADDRESS = "address";
 
     Instance {
         var _ = claim(address); // rejects a long address
     }
 
-    private static Attributes claim(String address) {
-        return Attributes.of(Map.of(ADDRESS, address));
+    private static Attributes claim(@Nullable String address) {
+        return address == null ? Attributes.NONE : Attributes.of(Map.of(ADDRESS, address));
+    }
+
+    /** Names this instance in the log, and to the fake. */
+    String name() {
+        return address == null ? directory.toString() : address;
     }
 
     boolean isLeader() {
-        return files.leadership().isLeader(address);
+        return files.leadership().isLeader(name());
     }
 
     @Nullable

@@ -6,15 +6,18 @@ import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FollowedViews;
+import io.filereplication.Internal;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.disk.DirectoryLock;
+import io.filereplication.failover.Call.Sharing;
 import io.filereplication.log.Reasons;
 import io.filereplication.time.Ticker;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -27,12 +30,14 @@ import org.jspecify.annotations.Nullable;
  * voter, and close it before the node.
  *
  * <pre>{@code
- * var writer = OneWriter.start(node.files(), "db/", FilePath.of("db-writer"), address, directory, engine);
- * writer.write(db -> {
- *     db.put(key, value);
- *     return null;
+ * var writer = OneWriter.start(node.files(), "db/", FilePath.of("db-writer"), directory, engine, (db, command) -> {
+ *     db.put(keyOf(command), valueOf(command));
+ *     return new byte[0];
  * });
+ * writer.submit(command);
  * }</pre>
+ *
+ * <p>{@link #submit} takes a command on any member, and {@link #write} takes a callback on the leader.
  *
  * <p>When its node leads, the writer replaces a small file, the <i>token</i>, checks out the last checkpoint, and opens
  * the engine. It publishes each checkpoint in one change that {@linkplain FileChange#expect expects} this token, so the
@@ -50,11 +55,19 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>The writer owns the files below its prefix: each checkpoint deletes all others there, and replaces changed ones.
  *
- * <p>Thread-safe. One thread of the writer makes all calls of the {@link Engine} and of each {@link Write}.
+ * <p>Thread-safe. One thread of the writer makes all calls of the {@link Engine}, of the {@link Handler} and of each
+ * {@link Write}.
  *
  * @param <E> the open engine
  */
 public final class OneWriter<E> implements AutoCloseable {
+    /** The largest command that {@link #submit} accepts. */
+    public static final int MAX_COMMAND_BYTES = 1_000_000;
+    /** The largest result that a {@link Handler} may return. */
+    public static final int MAX_RESULT_BYTES = 1_000_000;
+
+    private static final Duration SUBMIT_TIMEOUT = Duration.ofSeconds(30);
+
     /**
      * Tells the writer how to use an engine. Each method may block.
      *
@@ -116,11 +129,33 @@ public final class OneWriter<E> implements AutoCloseable {
     }
 
     /**
-     * A {@link Write} throws this exception to declare that the engine is as this callback found it. The engine then
-     * still has the earlier writes of the same checkpoint. So check before you change anything, or undo only your own
-     * changes. If the engine can only return to its last commit, as Lucene does, throw another exception.
+     * Applies the commands of {@link #submit} on the writer. In a rolling deploy, it gets the commands of older and of
+     * newer instances.
+     *
+     * @param <E> the open engine
      */
-    public static final class UnchangedException extends IOException {
+    @FunctionalInterface
+    public interface Handler<E> {
+        /**
+         * Applies one command, by the rules of {@link Write#apply}. A command runs again if its checkpoint was
+         * discarded, so change nothing but the engine. The caller gets the first line of an exception's message.
+         *
+         * @return the result for the caller. More than {@link #MAX_RESULT_BYTES} count as an exception, so the command
+         *     then has no effect
+         * @throws UnknownCommandException if this version of the program does not know the command
+         * @throws UnchangedException if the handler refuses, and has left the engine as it found it
+         * @throws Exception any other exception discards the engine. The other commands of the checkpoint are repeated
+         */
+        byte[] apply(E engine, byte[] command) throws Exception;
+    }
+
+    /**
+     * A {@link Write} or a {@link Handler} throws this exception to declare that the engine is as this callback found
+     * it. The engine then still has the earlier writes of the same checkpoint. So check before you change anything, or
+     * undo only your own changes. If the engine can only return to its last commit, as Lucene does, throw another
+     * exception.
+     */
+    public static sealed class UnchangedException extends IOException {
         private static final long serialVersionUID = 1L;
 
         public UnchangedException(String message) {
@@ -129,6 +164,15 @@ public final class OneWriter<E> implements AutoCloseable {
 
         public UnchangedException(Throwable cause) {
             super(Reasons.of(cause), cause);
+        }
+    }
+
+    /** The {@link Handler} does not know the command, or the writer has no handler. The engine is unchanged. */
+    public static final class UnknownCommandException extends UnchangedException {
+        private static final long serialVersionUID = 1L;
+
+        public UnknownCommandException(String message) {
+            super(message);
         }
     }
 
@@ -152,6 +196,7 @@ public final class OneWriter<E> implements AutoCloseable {
 
     private final Instance instance;
     private final CallQueue<E> calls = new CallQueue<>();
+    private final Commands<E> commands;
     private final FollowedViews views;
     private final Ticker clock;
     /** Runs the program's code, and owns the directory and its lock. */
@@ -160,30 +205,63 @@ public final class OneWriter<E> implements AutoCloseable {
     private final Thread watchdog;
 
     /**
-     * Starts the writer of this instance. Does not wait for the engine.
+     * Starts the writer of this instance, without an address. Does not wait for the engine. The log and
+     * {@code InMemoryFileReplication.setLeader} know this instance as {@code directory.toString()}.
      *
      * @param prefix the directory of the checkpoints among the replicated files, such as {@code db/}
      * @param token the path of the token, outside {@code prefix}
-     * @param address any text that tells the other instances where to send writes; at most 256 bytes of UTF-8
      * @param directory for this writer's engine and views. Is created if necessary; outside the storage root, on the
      *     same mount
-     * @throws IllegalArgumentException if {@code prefix}, {@code token} or {@code address} breaks these rules
+     * @throws IllegalArgumentException if {@code prefix} or {@code token} breaks these rules
      * @throws StorageException if {@code directory} cannot be used; of the kind {@link StorageException.Kind#BUSY} if
      *     another writer uses it
      */
     public static <E> OneWriter<E> start(
-            FileReplication files, String prefix, FilePath token, String address, Path directory, Engine<E> engine)
+            FileReplication files, String prefix, FilePath token, Path directory, Engine<E> engine, Handler<E> handler)
             throws StorageException {
-        return start(files, prefix, token, address, directory, engine, System::nanoTime);
+        return start(files, prefix, token, null, directory, engine, handler, System::nanoTime);
     }
 
-    static <E> OneWriter<E> start(
+    /**
+     * Like {@link #start(FileReplication, String, FilePath, Path, Engine, Handler)}, for a program that also redirects
+     * its clients to the writer.
+     *
+     * @param address any text that tells the other instances where to send writes; at most 256 bytes of UTF-8
+     */
+    public static <E> OneWriter<E> start(
             FileReplication files,
             String prefix,
             FilePath token,
             String address,
             Path directory,
             Engine<E> engine,
+            Handler<E> handler)
+            throws StorageException {
+        Objects.requireNonNull(address, "address");
+        return start(files, prefix, token, address, directory, engine, handler, System::nanoTime);
+    }
+
+    /**
+     * Like {@link #start(FileReplication, String, FilePath, String, Path, Engine, Handler)}, for a program that only
+     * redirects its clients. This writer refuses each command as unknown.
+     */
+    public static <E> OneWriter<E> start(
+            FileReplication files, String prefix, FilePath token, String address, Path directory, Engine<E> engine)
+            throws StorageException {
+        return start(files, prefix, token, address, directory, engine, (_, _) -> {
+            throw new UnknownCommandException(
+                    "The writer of " + prefix + " has no handler for commands: pass one to OneWriter.start");
+        });
+    }
+
+    static <E> OneWriter<E> start(
+            FileReplication files,
+            String prefix,
+            FilePath token,
+            @Nullable String address,
+            Path directory,
+            Engine<E> engine,
+            Handler<E> handler,
             Ticker clock)
             throws StorageException {
         FilePath root = FilePath.of(prefix.endsWith("/") ? prefix.substring(0, prefix.length() - 1) : prefix);
@@ -192,11 +270,12 @@ public final class OneWriter<E> implements AutoCloseable {
                     + "/: choose a path outside, such as " + root + "-writer");
         }
         Objects.requireNonNull(engine, "engine");
+        Objects.requireNonNull(handler, "handler");
         var instance = new Instance(files, root.value() + "/", token, address, directory);
         var _ = instance.isLeader(); // in the fake, the first writer leads
         FollowedViews views = files.follow(instance.prefix(), directory);
         try {
-            OneWriter<E> started = new OneWriter<>(instance, engine, claim(instance), views, clock);
+            OneWriter<E> started = new OneWriter<>(instance, engine, handler, claim(instance), views, clock);
             files.leadership().addWriter(instance.prefix());
             started.writer.start();
             started.watchdog.start();
@@ -229,9 +308,16 @@ public final class OneWriter<E> implements AutoCloseable {
         }
     }
 
-    private OneWriter(Instance instance, Engine<E> engine, DirectoryLock lock, FollowedViews followed, Ticker clock) {
+    private OneWriter(
+            Instance instance,
+            Engine<E> engine,
+            Handler<E> handler,
+            DirectoryLock lock,
+            FollowedViews followed,
+            Ticker clock) {
         this.instance = instance;
         this.clock = clock;
+        commands = new Commands<>(instance, calls, handler, clock);
         var watched = new WatchedEngine<>(engine, calls, clock);
         var streak = new FailureStreak(clock);
         var loop = new WriterLoop<>(instance, calls, watched, followed, streak, clock);
@@ -272,9 +358,54 @@ public final class OneWriter<E> implements AutoCloseable {
      * @throws IllegalStateException if a callback of this writer makes the call
      */
     public <R extends @Nullable Object> R write(Write<E, R> write) throws IOException, InterruptedException {
-        var callback = new Call.Callback<>(Objects.requireNonNull(write, "write"), clock.nanoTime());
+        return write(write, Sharing.NEW);
+    }
+
+    /**
+     * Like {@link #write}, but with a checkpoint of its own. The callback may run for any time, as a migration does.
+     */
+    @Internal
+    public <R extends @Nullable Object> R writeAlone(Write<E, R> write) throws IOException, InterruptedException {
+        return write(write, Sharing.ALONE);
+    }
+
+    private <R extends @Nullable Object> R write(Write<E, R> write, Sharing sharing)
+            throws IOException, InterruptedException {
+        var callback = new Call.Callback<>(Objects.requireNonNull(write, "write"), sharing, clock.nanoTime());
         await(callback);
         return callback.result();
+    }
+
+    /** Calls {@link #submit(byte[], Duration)} with a timeout of 30 s. */
+    public byte[] submit(byte[] command) throws IOException, InterruptedException {
+        return submit(command, SUBMIT_TIMEOUT);
+    }
+
+    /**
+     * Lets the {@link Handler} of the writer apply {@code command}, and returns the result when a checkpoint with it is
+     * committed. Works on any member, and waits through a fail-over. The command takes effect at most once, because it
+     * is repeated only if it was certainly not applied. Concurrent commands share checkpoints, and have no order.
+     *
+     * @param command at most {@link #MAX_COMMAND_BYTES}
+     * @throws UnchangedException if the handler has thrown it, after a commit has shown that the engine was current
+     * @throws ChangeRefusedException if the command was not applied, and never will be. The reason is
+     *     {@link Reason#INVALID} if the command or its result is too large or the handler has thrown,
+     *     {@link Reason#NOT_SENT} after the timeout or if the engine has failed, and {@link Reason#CLOSED} after
+     *     {@link #close}
+     * @throws OutcomeUnknownException if the command may have taken effect, or may still do so, as after a lost reply
+     * @throws InterruptedException the command may still take effect
+     * @throws IllegalStateException if a callback or the handler of this writer makes the call
+     */
+    public byte[] submit(byte[] command, Duration timeout) throws IOException, InterruptedException {
+        requireOtherThread();
+        if (!timeout.isPositive()) {
+            throw new IllegalArgumentException("The timeout must be positive, but is " + timeout);
+        }
+        if (command.length > MAX_COMMAND_BYTES) {
+            throw invalid("The command has " + command.length + " bytes, but the limit is " + MAX_COMMAND_BYTES
+                    + ": split it, or put the data as a file");
+        }
+        return commands.submit(command.clone(), timeout);
     }
 
     /**
@@ -313,10 +444,14 @@ public final class OneWriter<E> implements AutoCloseable {
         return new ChangeRefusedException(Reason.INVALID, message, Map.of());
     }
 
-    private void await(Call<E> call) throws IOException, InterruptedException {
+    private void requireOtherThread() {
         if (isWritersThread()) {
             throw new IllegalStateException("A callback of a writer cannot wait for a write: use the engine directly");
         }
+    }
+
+    private void await(Call<E> call) throws IOException, InterruptedException {
+        requireOtherThread();
         if (!calls.isClosed() && !instance.isLeader()) {
             throw instance.notWriter();
         }

@@ -50,8 +50,12 @@ final class Watchdog<E> {
                 if (hanging != null && wasClosed) {
                     return;
                 }
-                report(hanging == null ? describeFailures() : describe(hanging));
-                if (hanging != null && mustHandOver(hanging)) {
+                if (hanging == null || isUnlimited(hanging)) {
+                    report(describeFailures());
+                    continue;
+                }
+                report(describe(hanging));
+                if (mustHandOver(hanging)) {
                     instance.files().leadership().stepAside();
                 }
             }
@@ -85,7 +89,14 @@ final class Watchdog<E> {
         return !isAwaited(hanging) && instance.isLeader() && streak.hangsSince(hanging.beginNanos());
     }
 
+    private static boolean isUnlimited(Running hanging) {
+        return hanging.callers().stream().anyMatch(call -> call.isUnlimited() && !call.hasEnded());
+    }
+
     private boolean isAwaited(Running hanging) {
+        if (isUnlimited(hanging)) {
+            return true;
+        }
         if (hanging.callers().isEmpty()) {
             return clock.nanoTime() - hanging.beginNanos() < MAX_WITHOUT_CALLER.toNanos();
         }

@@ -7,6 +7,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FollowedViews;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.StorageException;
+import io.filereplication.failover.Call.Sharing;
 import io.filereplication.log.Reasons;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Ticker;
@@ -16,7 +17,6 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -125,14 +125,23 @@ final class WriterLoop<E> {
         if (tenure == null || callbacks.isEmpty()) {
             return;
         }
-        boolean isSeparate = callbacks.getFirst().arrivalNanos - separateUntilNanos < 0;
         try {
-            writeBatch(tenure, isSeparate ? callbacks.subList(0, 1) : callbacks);
+            writeBatch(tenure, firstBatch(callbacks));
         } catch (Throwable e) {
             // The calls that have not begun can wait for the next engine.
             calls.fail(calls.begun(), () -> notApplied(e));
             recover(e);
         }
+    }
+
+    private List<Call.Callback<E, ?>> firstBatch(List<Call.Callback<E, ?>> callbacks) {
+        Call.Callback<E, ?> first = callbacks.getFirst();
+        if (first.sharing == Sharing.ALONE || first.arrivalNanos - separateUntilNanos < 0) {
+            return List.of(first);
+        }
+        return callbacks.stream()
+                .filter(other -> other.sharing == first.sharing)
+                .toList();
     }
 
     private void openIfDue(@Nullable FileEntry present) throws Exception {
@@ -144,7 +153,7 @@ final class WriterLoop<E> {
             tenure = newTenure(present);
             if (tenure != null) {
                 tenure.open(views);
-                LOG.info("{} has become the writer of {}", instance.address(), instance.prefix());
+                LOG.info("{} has become the writer of {}", instance.name(), instance.prefix());
             }
         }
     }
@@ -168,18 +177,41 @@ final class WriterLoop<E> {
         }
         try (FileChange change = instance.files().change()) {
             if (begun.stream().anyMatch(Call::mayHaveChanged)) {
-                open.addCheckpoint(change);
+                addCheckpoint(open, change, begun);
             }
             commit(open, change, beginNanos);
         }
+    }
+
+    /** A command may have left the engine unable to make a checkpoint. Only a batch of its own can show that. */
+    private void addCheckpoint(Tenure<E> open, FileChange change, List<Call<E>> begun) throws Exception {
+        try {
+            open.addCheckpoint(change);
+        } catch (StorageException e) {
+            throw e;
+        } catch (Throwable e) {
+            if (begun.size() == 1) {
+                begun.getFirst().blame(notApplied(e));
+            } else if (begun.stream().anyMatch(Call.Command.class::isInstance)) {
+                separate();
+            }
+            throw e;
+        }
+    }
+
+    private void separate() {
+        separateUntilNanos = clock.nanoTime() + SEPARATION.toNanos();
     }
 
     private void apply(Call.Callback<E, ?> callback, Tenure<E> open) throws Exception {
         try {
             engine.apply(callback, open.engine());
         } catch (Throwable e) {
-            separateUntilNanos = clock.nanoTime() + SEPARATION.toNanos();
-            callback.fail(notApplied(e));
+            separate();
+            callback.blame(
+                    callback instanceof Call.Command
+                            ? refused(Reason.INVALID, "The command was not applied: ", e)
+                            : notApplied(e));
             calls.fail(calls.begun(), WriterLoop::discarded);
             throw e;
         }
@@ -197,7 +229,7 @@ final class WriterLoop<E> {
             }
             openBackup(tenure, restore, change);
             commit(tenure, change, clock.nanoTime());
-            LOG.info("{} has restored {} files below {}", instance.address(), restore.backup.size(), instance.prefix());
+            LOG.info("{} has restored {} files below {}", instance.name(), restore.backup.size(), instance.prefix());
         } catch (Throwable e) {
             calls.fail(List.of(restore), () -> notApplied(e));
             endTenure();
@@ -228,9 +260,7 @@ final class WriterLoop<E> {
             calls.fail(changing, () -> e);
             throw e;
         } catch (InterruptedException | RuntimeException | Error e) {
-            var lost = new IOException("Read the data to find out whether the write has taken effect");
-            calls.fail(
-                    changing, () -> new OutcomeUnknownException(Reasons.of(e), CompletableFuture.failedFuture(lost)));
+            calls.fail(changing, () -> Commands.unknown(Reasons.of(e)));
             throw e;
         }
         if (!changing.isEmpty()) {

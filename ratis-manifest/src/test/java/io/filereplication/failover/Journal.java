@@ -1,5 +1,7 @@
 package io.filereplication.failover;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import io.filereplication.disk.Trees;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -31,6 +33,22 @@ final class Journal {
         Files.writeString(file, name);
         names.add(name);
         return names.size();
+    }
+
+    /** A command is the name of a row, unless it is one of these words. The result is the number of rows. */
+    byte[] handle(byte[] command) throws IOException {
+        String name = new String(command, UTF_8);
+        switch (name) {
+            case "unknown" -> throw new OneWriter.UnknownCommandException("No such command");
+            case "refuse" -> throw new OneWriter.UnchangedException("The balance is too low");
+            case "throw" -> {
+                add("half");
+                throw new IOException("The row is invalid");
+            }
+            default -> {
+                return Integer.toString(add(name)).getBytes(UTF_8);
+            }
+        }
     }
 
     void remove(String name) throws IOException {

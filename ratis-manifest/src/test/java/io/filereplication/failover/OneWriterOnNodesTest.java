@@ -53,7 +53,14 @@ class OneWriterOnNodesTest {
         Path directory = member.data().resolveSibling("writer");
         String address = member.id().toString();
         var writer = OneWriter.start(
-                node.files(), "db/", TOKEN, address, directory, engine, () -> System.nanoTime() + skippedNanos.get());
+                node.files(),
+                "db/",
+                TOKEN,
+                address,
+                directory,
+                engine,
+                Journal::handle,
+                () -> System.nanoTime() + skippedNanos.get());
         instances.add(new Instance(node, engine, writer));
         return instances.getLast();
     }

@@ -107,7 +107,14 @@ class OneWriterTest extends WritersOnFake {
     void aWriterThatKeepsFailingReportsThatAndHandsOver() throws Exception {
         // This clock also runs by itself, because the pause after a failure begins when its caller has returned.
         started.add(OneWriter.start(
-                files, "db/", TOKEN, "a", home.resolve("a"), engine, () -> System.nanoTime() + nanos.get()));
+                files,
+                "db/",
+                TOKEN,
+                "a",
+                home.resolve("a"),
+                engine,
+                Journal::handle,
+                () -> System.nanoTime() + nanos.get()));
         OneWriter<Journal> a = started.getLast();
 
         for (int i = 0; i < 4; i++) {

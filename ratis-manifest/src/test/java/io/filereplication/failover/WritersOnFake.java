@@ -56,7 +56,7 @@ abstract class WritersOnFake {
 
     /** Starts the writer "a" with a clock that only {@link #advance} moves. */
     OneWriter<Journal> startWithManualClock() throws StorageException {
-        started.add(OneWriter.start(files, "db/", TOKEN, "a", home.resolve("a"), engine, nanos::get));
+        started.add(OneWriter.start(files, "db/", TOKEN, "a", home.resolve("a"), engine, Journal::handle, nanos::get));
         return started.getLast();
     }
 
