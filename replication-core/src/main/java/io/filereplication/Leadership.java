@@ -2,7 +2,7 @@ package io.filereplication;
 
 import org.jspecify.annotations.Nullable;
 
-/** The node as {@code OneWriter} sees it. Thread-safe, and no method blocks. */
+/** The node as {@code OneWriter} sees it. Thread-safe, and only {@link #take} blocks. */
 @Internal
 public interface Leadership {
     /**
@@ -12,6 +12,22 @@ public interface Leadership {
 
     /** Tries once to hand the leadership to a voter that can store files. Does nothing if there is none. */
     void stepAside();
+
+    /**
+     * Tries once to make the instance at {@code address} the leader, for a migration. Blocks for a few seconds. Until
+     * the hold is closed, no other instance takes the leadership, and this one hands over only if it cannot work.
+     *
+     * @throws ChangeRefusedException with the reason {@code NOT_SENT} if a later attempt may succeed, for example when
+     *     this node has caught up, and {@code INVALID} if this node cannot lead
+     */
+    Hold take(String address) throws ChangeRefusedException, InterruptedException;
+
+    /** The result of {@link #take}. Close it once. */
+    @Internal
+    interface Hold extends AutoCloseable {
+        @Override
+        void close();
+    }
 
     /** Shows the problem of the writer with this token in the node's status. Null withdraws it. */
     void report(FilePath token, @Nullable Problem problem);

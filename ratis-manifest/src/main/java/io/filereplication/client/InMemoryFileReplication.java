@@ -191,8 +191,8 @@ public class InMemoryFileReplication implements FileReplication {
 
     /**
      * Decides which {@link io.filereplication.failover.OneWriter} leads. Several writers can share this fake, and stand
-     * for several instances. Until this call, the first one that starts is the leader. Only this call moves the
-     * leadership, even if an engine keeps failing.
+     * for several instances. Until this call, the first one that starts is the leader. Only this call and a migration
+     * move the leadership, even if an engine keeps failing.
      *
      * @param address the address of the writer that leads from now on; null if none does
      */
@@ -209,6 +209,8 @@ public class InMemoryFileReplication implements FileReplication {
     private static final class ChosenLeader implements Leadership {
         /** Null before the first choice. */
         final AtomicReference<Optional<String>> choice = new AtomicReference<>();
+        /** The address of each open hold. */
+        private final List<String> migrating = new ArrayList<>();
 
         @Override
         public boolean isLeader(String address) {
@@ -218,6 +220,21 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public void stepAside() {}
+
+        @Override
+        public synchronized Hold take(String address) throws ChangeRefusedException {
+            if (!isLeader(address) && migrating.stream().anyMatch(this::isLeader)) {
+                throw new ChangeRefusedException(
+                        ChangeRefusedException.Reason.NOT_SENT, "The leader is running a migration", Map.of());
+            }
+            choice.set(Optional.of(address));
+            migrating.add(address);
+            return () -> {
+                synchronized (this) {
+                    migrating.remove(address);
+                }
+            };
+        }
 
         @Override
         public void report(FilePath token, @Nullable Problem problem) {}

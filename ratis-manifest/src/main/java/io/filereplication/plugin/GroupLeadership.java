@@ -14,7 +14,9 @@ import io.filereplication.membership.Reachability.Heartbeat;
 import io.filereplication.membership.Reachability.Sample;
 import io.filereplication.membership.Succession;
 import io.filereplication.membership.Succession.Reason;
+import io.filereplication.membership.Takeover;
 import io.filereplication.status.NodeHealth;
+import io.filereplication.status.NodeStatus;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.status.Writers;
 import io.filereplication.stream.AddressBook;
@@ -23,6 +25,7 @@ import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.CommitNoticeFix;
 import io.filereplication.workaround.StaleConnectionFix;
 import io.filereplication.workaround.StalledAdditionFix;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -56,11 +59,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Connects {@link Reachability} and {@link Succession} to the server. If the application's own state machine contains
- * the manifest, the group belongs to the application: it gets no probes of its ports, and only a leader whose manifest
- * has stopped hands over.
+ * Connects {@link Reachability}, {@link Succession} and {@link Takeover} to the server. If the application's own state
+ * machine contains the manifest, the group belongs to the application: it gets no probes of its ports, and only a
+ * leader whose manifest has stopped hands over.
  */
-final class GroupLeadership implements Succession.Raft {
+final class GroupLeadership implements Succession.Raft, Takeover.Raft {
     private static final Logger LOG = LoggerFactory.getLogger(GroupLeadership.class);
     /** Ratis rejects writes until a transfer ends. */
     private static final long MIN_TRANSFER_MILLIS = 1_500;
@@ -91,6 +94,7 @@ final class GroupLeadership implements Succession.Raft {
     private final Succession succession;
     private final LogPace pace = new LogPace();
     private final RaftHealth ratis;
+    private final Supplier<CompletableFuture<?>> barrier;
     private final Supplier<Duration> writerWait;
     /** Closing the group does not wait for this thread. */
     private final Executor transfers;
@@ -111,6 +115,7 @@ final class GroupLeadership implements Succession.Raft {
         this.participation = raft.participation;
         this.health = raft.health;
         this.ratis = raft.ratis;
+        this.barrier = raft.barrier::await;
         this.parameters = node.parameters;
         this.portProbes = node.portProbes;
         this.staleConnections = node.staleConnections;
@@ -319,6 +324,33 @@ final class GroupLeadership implements Succession.Raft {
     /** See {@link Succession#stepAside}. Never blocks, and any thread may call it. */
     void stepAside() {
         succession.stepAside();
+    }
+
+    Takeover newTakeover(Supplier<NodeStatus> status) {
+        return new Takeover(context.kind(), this, status, reachability, health, context.scheduler());
+    }
+
+    @Override
+    public CompletableFuture<?> awaitCurrent() {
+        return barrier.get();
+    }
+
+    @Override
+    public void transferFrom(NodeId leader) throws IOException {
+        RaftPeer peer = members.peer(leader);
+        if (peer == null) {
+            throw new IOException(leader + " is no longer a member");
+        }
+        context.log().info(LOG, "takes the leadership from {}, to run a migration", leader);
+        Duration timeout = Duration.ofMillis(transferTimeoutMillis());
+        context.node()
+                .admin
+                .transferLeadership(context.settings().group(), peer, RaftIds.peerId(context.self()), timeout);
+    }
+
+    @Override
+    public boolean isMigrating() {
+        return health.isMigrating();
     }
 
     /** In an application's own group, returns false unless the manifest has stopped. */

@@ -1,8 +1,10 @@
 package io.filereplication.plugin;
 
+import io.filereplication.ChangeRefusedException;
 import io.filereplication.FilePath;
 import io.filereplication.Leadership;
 import io.filereplication.Problem;
+import io.filereplication.membership.Takeover;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentSkipListMap;
@@ -12,11 +14,13 @@ import org.jspecify.annotations.Nullable;
 final class WriterLeadership implements Leadership {
     private final GroupContext context;
     private final GroupLeadership leadership;
+    private final Takeover takeover;
     private final Map<FilePath, Problem> problems = new ConcurrentSkipListMap<>();
 
-    WriterLeadership(GroupContext context, GroupLeadership leadership) {
+    WriterLeadership(GroupContext context, GroupLeadership leadership, Takeover takeover) {
         this.context = context;
         this.leadership = leadership;
+        this.takeover = takeover;
     }
 
     @Override
@@ -27,6 +31,11 @@ final class WriterLeadership implements Leadership {
     @Override
     public void stepAside() {
         leadership.stepAside();
+    }
+
+    @Override
+    public Hold take(String address) throws ChangeRefusedException, InterruptedException {
+        return takeover.take();
     }
 
     @Override

@@ -111,6 +111,9 @@ public record LocalStatus(
         if (health.refusals().hasHandedOver()) {
             statistics.put(Refusals.HANDED_OVER, 1L);
         }
+        if (health.isMigrating()) {
+            statistics.put(NodeHealth.MIGRATING, 1L);
+        }
         return new NodeStatus(
                 self,
                 role(division),
