@@ -4,6 +4,7 @@ import io.filereplication.ChangeRefusedException;
 import io.filereplication.ChangeRefusedException.Reason;
 import io.filereplication.Leadership.Hold;
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.status.NodeStatus;
@@ -110,6 +111,9 @@ public final class Takeover {
             throw notYet(self + " has not measured its disk yet");
         }
         var disks = new VoterDisks(Map.of(self, own));
+        if (own.problemDetails().stream().anyMatch(problem -> problem.code() == Problem.Code.PULLING_PAUSED)) {
+            throw notYet(self + " does not catch up, because its pulling is paused");
+        }
         if (!disks.canStore(self, 1)
                 || disks.lacksSpaceForMissingFile(self)
                 || health.refusals().cannotStore()) {
