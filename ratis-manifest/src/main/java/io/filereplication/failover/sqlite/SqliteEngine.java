@@ -1,0 +1,167 @@
+package io.filereplication.failover.sqlite;
+
+import io.filereplication.disk.Trees;
+import io.filereplication.failover.OneWriter;
+import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.channels.Channels;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+import org.sqlite.SQLiteConnection;
+import org.sqlite.SQLiteLimits;
+
+/** Runs the writer's database, which serves no queries. Only the writer's thread uses it. */
+final class SqliteEngine implements OneWriter.Engine<SqliteEngine.Live> {
+    private static final int MAX_CHANGED_FILES = 10_000;
+    /** The base and its logs. One change can delete them, put as many files of a backup, and expect the token. */
+    static final int MAX_FILES = (MAX_CHANGED_FILES - 1) / 2;
+
+    private final Copy copy;
+    private final Readers readers;
+    private final Checkpoint.Verifier verifier;
+
+    SqliteEngine(Copy copy, Readers readers, Checkpoint.Verifier verifier) {
+        this.copy = copy;
+        this.readers = readers;
+        this.verifier = verifier;
+    }
+
+    @Override
+    public Live open(Path directory) throws IOException, SQLException {
+        Checkpoint checkpoint = Checkpoint.in(directory, verifier);
+        readers.copyTo(copy);
+        copy.advance(checkpoint);
+        return new Live(copy, checkpoint);
+    }
+
+    @Override
+    public Path checkpoint(Live live, Path scratch) throws IOException, SQLException {
+        return live.publish();
+    }
+
+    @Override
+    public void close(Live live) throws IOException, SQLException {
+        live.close();
+    }
+
+    @Override
+    public boolean isImmutable(String name) {
+        return true;
+    }
+
+    /** The open database. */
+    static final class Live {
+        /**
+         * Keeps a snapshot from before the first frame of the log. SQLite can then neither empty nor restart the log,
+         * whatever another connection runs, and does not delete it when that connection is closed.
+         */
+        private static final String PIN_LOG = "BEGIN; PRAGMA user_version";
+
+        private final Copy copy;
+        private final Path directory;
+        /** Pins the log, and makes the checkpoints. No callback gets it. */
+        private final Connection keeper;
+        /** Stays open, because closing any channel of a file releases SQLite's lock on it. */
+        private final FileChannel channel;
+
+        private @Nullable Session session;
+        private String last;
+        private int files;
+        /** The size of the base minus that of its logs. */
+        private long budgetBytes;
+
+        private Live(Copy copy, Checkpoint checkpoint) throws IOException, SQLException {
+            this.copy = copy;
+            directory = checkpoint.directory();
+            last = Objects.requireNonNull(copy.last);
+            files = checkpoint.names().size();
+            for (String name : checkpoint.names()) {
+                budgetBytes += Files.size(directory.resolve(name)) * (name.endsWith(Checkpoint.BASE) ? 1 : -1);
+            }
+            keeper = copy.connect();
+            try {
+                Copy.execute(keeper, PIN_LOG);
+                channel = FileChannel.open(copy.file);
+            } catch (IOException | SQLException e) {
+                keeper.close();
+                throw e;
+            }
+        }
+
+        /** Fails as {@link Session#transaction} does. */
+        <R extends @Nullable Object> R transaction(SqliteDatabase.Work<R> work)
+                throws SQLException, OneWriter.UnchangedException {
+            if (session == null) {
+                session = new Session(connect());
+            }
+            Session used = session;
+            try {
+                return used.transaction("BEGIN IMMEDIATE", work);
+            } finally {
+                if (!used.isReusable()) {
+                    used.close();
+                    session = null;
+                }
+            }
+        }
+
+        /** Returns a new connection outside a transaction. Close it before the next transaction or checkpoint. */
+        SQLiteConnection connect() throws SQLException {
+            return copy.connect();
+        }
+
+        int vacuum() throws SQLException {
+            try (SQLiteConnection connection = connect()) {
+                connection.setLimit(SQLiteLimits.SQLITE_LIMIT_ATTACHED, 1); // for SQLite's temporary database
+                return Copy.execute(connection, "VACUUM");
+            }
+        }
+
+        /** Adds the transactions since the last call to the directory, as a log or as a new base. */
+        private Path publish() throws IOException, SQLException {
+            Copy.execute(keeper, "ROLLBACK");
+            long logBytes = Copy.checkpoint(keeper, "FULL");
+            if (logBytes > 0) {
+                if (files < MAX_FILES && logBytes <= budgetBytes) {
+                    addLog(logBytes);
+                } else {
+                    replaceBase();
+                }
+                Copy.checkpoint(keeper, "TRUNCATE");
+            }
+            Copy.execute(keeper, PIN_LOG);
+            return directory;
+        }
+
+        private void addLog(long logBytes) throws IOException {
+            try (RandomAccessFile log = new RandomAccessFile(copy.log.toFile(), "rw")) {
+                log.setLength(logBytes); // a rollback can leave further frames
+            }
+            last = Checkpoint.nameAfter(last, Checkpoint.LOG);
+            Files.copy(copy.log, directory.resolve(last));
+            budgetBytes -= logBytes;
+            files++;
+        }
+
+        private void replaceBase() throws IOException {
+            Trees.delete(directory);
+            Files.createDirectory(directory);
+            last = Checkpoint.nameAfter(last, Checkpoint.BASE);
+            budgetBytes = Files.copy(Channels.newInputStream(channel.position(0)), directory.resolve(last));
+            files = 1;
+        }
+
+        private void close() throws IOException, SQLException {
+            try (channel;
+                    keeper;
+                    Session _ = session) {
+                copy.delete();
+            }
+        }
+    }
+}
