@@ -6,9 +6,9 @@ import io.filereplication.Leadership.Hold;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.log.Reasons;
-import io.filereplication.status.NodeHealth;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.ReachReport;
+import io.filereplication.status.Refusals;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Ticker;
 import java.io.IOException;
@@ -55,7 +55,8 @@ public final class Takeover {
     private final Raft raft;
     private final Supplier<NodeStatus> status;
     private final Reachability reachability;
-    private final NodeHealth health;
+    private final Succession succession;
+    private final Refusals refusals;
     private final Ticker clock;
     private volatile Pause pause;
 
@@ -64,19 +65,21 @@ public final class Takeover {
             Raft raft,
             Supplier<NodeStatus> status,
             Reachability reachability,
-            NodeHealth health,
+            Succession succession,
+            Refusals refusals,
             Ticker clock) {
         this.kind = kind;
         this.raft = raft;
         this.status = status;
         this.reachability = reachability;
-        this.health = health;
+        this.succession = succession;
+        this.refusals = refusals;
         this.clock = clock;
         pause = pauseOf(0);
     }
 
     public Hold take() throws ChangeRefusedException, InterruptedException {
-        Hold hold = health.beginMigration();
+        Hold hold = succession.hold();
         try {
             NodeStatus own = status.get();
             if (own.role() != NodeStatus.Role.LEADER) {
@@ -114,9 +117,7 @@ public final class Takeover {
         if (own.problemDetails().stream().anyMatch(problem -> problem.code() == Problem.Code.PULLING_PAUSED)) {
             throw notYet(self + " does not catch up, because its pulling is paused");
         }
-        if (!disks.canStore(self, 1)
-                || disks.lacksSpaceForMissingFile(self)
-                || health.refusals().cannotStore()) {
+        if (!disks.canStore(self, 1) || disks.lacksSpaceForMissingFile(self) || refusals.cannotStore()) {
             throw never("The disk of " + self + " is full or accepts no files, so this node cannot lead:"
                     + " free some space and check its status, or migrate on another voter first");
         }
@@ -151,7 +152,7 @@ public final class Takeover {
                 .filter(voter -> voter.role() == NodeStatus.Role.LEADER)
                 .findAny()
                 .orElseThrow(() -> notYet("No leader has replied"));
-        if (leader.statistics().containsKey(NodeHealth.MIGRATING)) {
+        if (leader.statistics().containsKey(Succession.MIGRATING)) {
             throw notYet("The leader " + leader.id() + " is running a migration");
         }
         return leader.id();

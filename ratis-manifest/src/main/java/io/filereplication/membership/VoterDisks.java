@@ -7,7 +7,6 @@ import io.filereplication.disk.Disk.Space;
 import io.filereplication.disk.SpaceReservations;
 import io.filereplication.status.LocalStatus;
 import io.filereplication.status.NodeStatus;
-import io.filereplication.status.Refusals;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
@@ -58,7 +57,7 @@ record VoterDisks(Map<NodeId, NodeStatus> statuses) {
     /** The voters that have recently given up the leadership for their disks. */
     Set<NodeId> formerLeaders() {
         return statuses.values().stream()
-                .filter(status -> status.statistics().containsKey(Refusals.HANDED_OVER))
+                .filter(status -> status.statistics().containsKey(Succession.HANDED_OVER))
                 .map(NodeStatus::id)
                 .collect(Collectors.toSet());
     }

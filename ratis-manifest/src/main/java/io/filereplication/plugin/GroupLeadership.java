@@ -83,6 +83,7 @@ final class GroupLeadership implements Succession.Raft, Takeover.Raft {
     final Reachability reachability;
     final StalledAdditionFix additions;
     final Writers writers;
+    final Succession succession;
     private final GroupContext context;
     private final Manifest manifest;
     private final RaftMembership members;
@@ -91,7 +92,6 @@ final class GroupLeadership implements Succession.Raft, Takeover.Raft {
     private final Parameters parameters;
     private final PortProbes portProbes;
     private final StaleConnectionFix staleConnections;
-    private final Succession succession;
     private final LogPace pace = new LogPace();
     private final RaftHealth ratis;
     private final Supplier<CompletableFuture<?>> barrier;
@@ -327,7 +327,8 @@ final class GroupLeadership implements Succession.Raft, Takeover.Raft {
     }
 
     Takeover newTakeover(Supplier<NodeStatus> status) {
-        return new Takeover(context.kind(), this, status, reachability, health, context.scheduler());
+        return new Takeover(
+                context.kind(), this, status, reachability, succession, health.refusals(), context.scheduler());
     }
 
     @Override
@@ -346,11 +347,6 @@ final class GroupLeadership implements Succession.Raft, Takeover.Raft {
         context.node()
                 .admin
                 .transferLeadership(context.settings().group(), peer, RaftIds.peerId(context.self()), timeout);
-    }
-
-    @Override
-    public boolean isMigrating() {
-        return health.isMigrating();
     }
 
     /** In an application's own group, returns false unless the manifest has stopped. */

@@ -48,6 +48,7 @@ import org.jspecify.annotations.Nullable;
  * @param served returns null until the group has opened its log
  * @param where returns a member with the addresses that this node uses
  * @param space returns the space on the disk of the files; zeros until it is known
+ * @param succession returns the statistics from which the other voters decide about the leadership
  */
 public record LocalStatus(
         NodeId self,
@@ -61,6 +62,7 @@ public record LocalStatus(
         Supplier<Space> space,
         BooleanSupplier isRootConfirmed,
         Supplier<List<Problem>> otherProblems,
+        Supplier<Map<String, Long>> succession,
         NodeHealth health,
         Ticker time,
         long begunNanos) {
@@ -108,12 +110,7 @@ public record LocalStatus(
         Map<String, Long> statistics = new LinkedHashMap<>(stats.toMap());
         statistics.putAll(health.statistics());
         unconfirmed.forEach(member -> statistics.put(DiskProbe.unconfirmedRootOf(member), 1L));
-        if (health.refusals().hasHandedOver()) {
-            statistics.put(Refusals.HANDED_OVER, 1L);
-        }
-        if (health.isMigrating()) {
-            statistics.put(NodeHealth.MIGRATING, 1L);
-        }
+        statistics.putAll(succession.get());
         return new NodeStatus(
                 self,
                 role(division),

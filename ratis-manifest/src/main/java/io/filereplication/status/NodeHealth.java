@@ -1,6 +1,5 @@
 package io.filereplication.status;
 
-import io.filereplication.Leadership;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.StorageException;
@@ -14,7 +13,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -35,9 +33,6 @@ import org.jspecify.annotations.Nullable;
 public final class NodeHealth {
     public static final String STALE_SECONDS = "stale_seconds";
     public static final String DISK_FAILING = "disk_failing";
-    /** The name of a statistic that exists while {@link #isMigrating} is true. */
-    public static final String MIGRATING = "migrating";
-
     static final String WRITES_FAILING = "writes_failing";
 
     /** The pause between two probes of the disks. */
@@ -61,7 +56,6 @@ public final class NodeHealth {
     private final Supplier<Duration> writerWait;
     private final Ticker time;
     private final Refusals refusals;
-    private final AtomicInteger migrations = new AtomicInteger();
 
     // Guarded by this object.
     private final Map<String, Stall> stages = new LinkedHashMap<>();
@@ -241,16 +235,6 @@ public final class NodeHealth {
      */
     public boolean isFit() {
         return followsLog.getAsBoolean() && diskProblem().isEmpty();
-    }
-
-    /** Records that this node takes or keeps the leadership for a migration, until the hold is closed. */
-    public Leadership.Hold beginMigration() {
-        migrations.incrementAndGet();
-        return migrations::decrementAndGet;
-    }
-
-    public boolean isMigrating() {
-        return migrations.get() > 0;
     }
 
     /** The verdicts as numbers, by their names in the status and the metrics. */

@@ -4,7 +4,6 @@ import io.filereplication.time.Ticker;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
-import org.jspecify.annotations.Nullable;
 
 /**
  * The changes of this node that its own disk has refused. A stored change ends only the refusals that are no larger,
@@ -19,16 +18,11 @@ import org.jspecify.annotations.Nullable;
  * <p>Thread-safe. Never blocks.
  */
 public final class Refusals {
-    /** The name of a statistic that exists while {@link #hasHandedOver} is true. */
-    public static final String HANDED_OVER = "handed_over_for_disk";
-
     private static final Duration LASTING = Duration.ofSeconds(15);
     /** Without another attempt, a refusal counts for this long, because nothing shows a repair. */
     private static final Duration RECENT = Duration.ofSeconds(30);
     /** A refusal repeats an earlier one after a pause of up to this length, such as the backoff of a program. */
     private static final Duration MAX_PAUSE = Duration.ofMinutes(2);
-
-    private static final Duration HAND_OVER_MEMORY = Duration.ofMinutes(10);
 
     private final Ticker time;
     /** One series for each power of two of the size, which bounds their number. */
@@ -37,7 +31,6 @@ public final class Refusals {
     private final Stall pulls = new Stall();
 
     private long largestStoredBytes;
-    private @Nullable Long handOverNanos;
 
     /** Refusals of similar sizes. {@code bytes} is the size of the last one. */
     private record Series(long bytes, long firstNanos, long lastNanos) {}
@@ -97,16 +90,6 @@ public final class Refusals {
     /** Returns true if this node has stored a change of at least half this size since it became the leader. */
     public synchronized boolean hasStoredAsLeader(long bytes) {
         return 2 * largestStoredBytes >= bytes;
-    }
-
-    /** Records that this node hands over because of the refusals. */
-    public synchronized void handingOver() {
-        handOverNanos = time.nanoTime();
-    }
-
-    /** Returns true for ten minutes after {@link #handingOver}. */
-    public synchronized boolean hasHandedOver() {
-        return handOverNanos != null && isWithin(HAND_OVER_MEMORY, handOverNanos);
     }
 
     private boolean isWithin(Duration duration, long sinceNanos) {
