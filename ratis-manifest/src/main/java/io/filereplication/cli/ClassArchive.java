@@ -1,11 +1,11 @@
 package io.filereplication.cli;
 
 import io.filereplication.Attributes;
+import io.filereplication.cli.cache.DigestCache;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.NodeOption;
 import io.filereplication.cli.sync.Comparison;
-import io.filereplication.cli.sync.DigestCache;
 import io.filereplication.cli.sync.DirectorySource;
 import io.filereplication.cli.sync.Excludes;
 import io.filereplication.cli.sync.SourceTree;
@@ -20,7 +20,6 @@ import java.io.OutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
-import java.time.Instant;
 import java.util.List;
 
 /**
@@ -55,7 +54,7 @@ final class ClassArchive {
     /** Does the part of a sync that follows the connection to the node. Only reads. */
     private static void compare(Path directory, Streams streams) throws CommandFailure, IOException {
         try (SourceTree tree = new SourceTree(directory, "a/", new Excludes(List.of("*/")), streams);
-                DigestCache cache = new DigestCache(null, tree, Instant.now())) {
+                DigestCache cache = tree.openCache(null)) {
             tree.walk(false, false, Progress.NONE);
             var rules = new DirectorySource.Rules(Attributes.NONE, true, false, false, false);
             var source = new DirectorySource(tree, rules, cache, new NodeOption(), Progress.NONE);

@@ -2,6 +2,7 @@ package io.filereplication.cli.read;
 
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
+import io.filereplication.cli.cache.CacheOption;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
@@ -39,7 +40,7 @@ import picocli.CommandLine.Spec;
             "Copies a registered file out of the cluster, from this node's verified copy.",
             "The target appears only when it is complete and its SHA-256 is correct, and a replaced file keeps its mode. A pipe or a device gets the bytes as they arrive.",
             "With -r, copies the files of a directory as they were at one log index, so a/x becomes TARGET/x. Files in TARGET that differ are replaced, and other files stay.",
-            "-r follows no links in TARGET, and writes into no pipe or device."
+            "-r follows no links in TARGET, and writes into no pipe or device. Like sync, it remembers the SHA-256 of the files in TARGET, so only '--cache off' finds damage that has left their size and times unchanged."
         })
 public final class GetCommand extends ControlCommand {
     private static final String STANDARD_OUTPUT = "-";
@@ -89,6 +90,9 @@ public final class GetCommand extends ControlCommand {
     @Mixin
     private final LocalOption local = new LocalOption();
 
+    @Mixin
+    private final CacheOption cache = new CacheOption();
+
     public GetCommand(Streams streams) {
         super(streams);
     }
@@ -98,6 +102,9 @@ public final class GetCommand extends ControlCommand {
         Name name = recursive && RegisteredFiles.isTop(path) ? null : Name.of(path);
         if (name != null && name.isDirectory() && !recursive) {
             throw ExitCode.USAGE.because(RegisteredFiles.needsRecursion(name, "get"));
+        }
+        if (cache.isGiven() && !recursive) {
+            throw ExitCode.USAGE.because("--cache is for a directory: add -r");
         }
         Deadline deadline = new Deadline(System::nanoTime, wait);
         try (RegisteredFiles files = local.connect(this, deadline);
@@ -163,7 +170,8 @@ public final class GetCommand extends ControlCommand {
         if (directory == null || directory.toString().isEmpty() || isToStandardOutput()) {
             throw ExitCode.USAGE.because("These files need a directory as their TARGET: name one");
         }
-        return new TreeDownload(this, client, progress, name == null ? "" : name.prefix(), directory, force).run(wait);
+        String prefix = name == null ? "" : name.prefix();
+        return new TreeDownload(this, client, progress, prefix, directory, cache.directory(), force).run(wait);
     }
 
     /** Writes the file to {@code out}, and fails unless its bytes were the registered ones. */

@@ -5,15 +5,12 @@ import static java.text.Normalizer.Form.NFD;
 import static java.text.Normalizer.normalize;
 import static java.util.Locale.ROOT;
 
-import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
-import io.filereplication.disk.FileHasher;
+import io.filereplication.cli.cache.Stamp;
 import io.filereplication.disk.Trees;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
-import io.filereplication.node.control.MessageChannel;
 import java.io.IOException;
-import java.io.InputStream;
 import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
@@ -31,9 +28,10 @@ import org.jspecify.annotations.Nullable;
  * Not thread-safe.
  */
 final class TargetTree {
-    private final Path root;
+    /** The real path of the directory. */
+    final Path root;
+
     private final Set<String> listed = new HashSet<>();
-    private final byte[] buffer = new byte[MessageChannel.DATA_BYTES];
 
     /** Creates the directory if it does not exist. The directory itself may be a link. */
     TargetTree(Path directory) throws CommandFailure, IOException {
@@ -69,7 +67,7 @@ final class TargetTree {
     }
 
     /**
-     * Creates the directories of a file, and returns its place.
+     * Checks or creates each directory of a file, and returns its place. Call this before each write.
      *
      * @param name the end of a {@link FilePath}, so it has no segment '..'
      */
@@ -78,17 +76,51 @@ final class TargetTree {
         String[] segments = name.split("/", -1);
         for (int i = 0; i < segments.length - 1; i++) {
             place = resolve(place, segments[i]);
-            BasicFileAttributes seen = stat(place);
-            if (seen == null) {
+            if (!hasDirectory(place)) {
                 Files.createDirectory(place);
-            } else if (!seen.isDirectory()) {
-                throw new ObstacleException(
-                        place + " is a " + (seen.isSymbolicLink() ? "link" : "file") + ", not a directory: remove it");
-            } else if (isStorageRoot(place)) {
-                throw new ObstacleException(place + " has a node's files: choose another target");
             }
         }
         return resolve(place, segments[segments.length - 1]);
+    }
+
+    /**
+     * Returns the place of a file for reading, or null if one of its directories is missing. Writes nothing.
+     *
+     * @param checked the names of the directories that need no further check; gets those of this file
+     */
+    @Nullable
+    Path find(String name, Set<String> checked) throws IOException {
+        Path place = root;
+        int start = 0;
+        for (int end = name.indexOf('/'); end >= 0; end = name.indexOf('/', start)) {
+            String segment = name.substring(start, end);
+            String directory = name.substring(0, end);
+            if (!checked.contains(directory) && !hasDirectory(resolve(place, segment))) {
+                return null;
+            }
+            checked.add(directory);
+            place = place.resolve(segment);
+            start = end + 1;
+        }
+        return resolve(place, name.substring(start));
+    }
+
+    /** Returns false if nothing is at {@code place}. Throws unless it is a directory that may be entered. */
+    private static boolean hasDirectory(Path place) throws IOException {
+        BasicFileAttributes seen;
+        try {
+            seen = Files.readAttributes(place, BasicFileAttributes.class, LinkOption.NOFOLLOW_LINKS);
+        } catch (NoSuchFileException e) {
+            return false;
+        }
+        if (!seen.isDirectory()) {
+            throw new ObstacleException(
+                    place + " is a " + (seen.isSymbolicLink() ? "link" : "file") + ", not a directory: remove it");
+        }
+        if (isStorageRoot(place)) {
+            throw new ObstacleException(place + " has a node's files: choose another target");
+        }
+        return true;
     }
 
     /**
@@ -111,35 +143,27 @@ final class TargetTree {
         return place;
     }
 
-    private static @Nullable BasicFileAttributes stat(Path path) throws IOException {
+    /** Returns the stamp of the regular file at {@code place}, or null. Throws if something else is in the way. */
+    static @Nullable Stamp stamp(Path place, boolean mayReplaceLinks) throws IOException {
+        Stamp seen;
         try {
-            return Files.readAttributes(path, BasicFileAttributes.class, LinkOption.NOFOLLOW_LINKS);
+            seen = Stamp.of(place, LinkOption.NOFOLLOW_LINKS);
         } catch (NoSuchFileException e) {
             return null;
         }
-    }
-
-    /**
-     * Returns true if the file at {@code place} has the content of {@code entry}. Throws if something else is in the
-     * way.
-     */
-    boolean has(Path place, FileEntry entry, boolean mayReplaceLinks) throws IOException {
-        BasicFileAttributes seen = stat(place);
-        if (seen != null && seen.isDirectory()) {
+        if (seen.isFile()) {
+            return seen;
+        }
+        if (seen.isDirectory()) {
             throw new ObstacleException(place + " is a directory: remove it");
         }
-        if (seen != null && seen.isOther()) {
+        if (!seen.isLink()) {
             throw new ObstacleException(place + " is a device or a pipe: remove it, or get this file without -r");
         }
-        if (seen != null && seen.isSymbolicLink() && !mayReplaceLinks) {
+        if (!mayReplaceLinks) {
             throw new ObstacleException(place + " is a link: replace it with --force");
         }
-        if (seen == null || !seen.isRegularFile() || seen.size() != entry.sizeBytes()) {
-            return false;
-        }
-        try (InputStream in = Files.newInputStream(place, LinkOption.NOFOLLOW_LINKS)) {
-            return FileHasher.sha256(in, buffer, _ -> {}).equals(entry.sha256());
-        }
+        return null;
     }
 
     /**

@@ -1,6 +1,8 @@
 package io.filereplication.cli.read;
 
 import io.filereplication.FileEntry;
+import io.filereplication.cli.cache.Stamp;
+import io.filereplication.cli.cache.StampedFile;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.log.Closer;
@@ -23,8 +25,10 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -47,6 +51,7 @@ final class TreeDownload {
     private final Progress progress;
     private final String prefix;
     private final Path directory;
+    private final @Nullable Path cacheDirectory;
     private final boolean mayReplaceLinks;
     /** The requested files of this page that the node has not begun to send. */
     private final Deque<FileEntry> requested = new ArrayDeque<>();
@@ -59,6 +64,7 @@ final class TreeDownload {
     private final ExecutorService syncing = Executors.newFixedThreadPool(SYNC_THREADS);
 
     private @Nullable TargetTree target;
+    private @Nullable TargetDigests digests;
     private long totalBytes;
     private long doneBytes;
     private long batchBytes;
@@ -76,12 +82,14 @@ final class TreeDownload {
             Progress progress,
             String prefix,
             Path directory,
+            @Nullable Path cacheDirectory,
             boolean mayReplaceLinks) {
         this.command = command;
         this.client = client;
         this.progress = progress;
         this.prefix = prefix;
         this.directory = directory;
+        this.cacheDirectory = cacheDirectory;
         this.mayReplaceLinks = mayReplaceLinks;
     }
 
@@ -92,11 +100,15 @@ final class TreeDownload {
         Map<String, Long> totals;
         try {
             totals = client.run(request, this::accept).getTotalsMap();
+            digests().forgetOthers();
         } finally {
             syncing.shutdownNow();
             batch.stream().map(Arriving::file).filter(file -> file != null).forEach(Closer::closeQuietly);
+            progress.close();
+            if (digests != null) {
+                Closer.closeQuietly(digests);
+            }
         }
-        progress.close();
         TargetTree.Count found = target().sweep();
         long others = found.files() - copied - unchanged;
         if (others < 0 && found.isComplete()) {
@@ -119,6 +131,13 @@ final class TreeDownload {
         }
     }
 
+    private TargetDigests digests() throws CommandFailure {
+        if (digests == null) {
+            digests = new TargetDigests(cacheDirectory, target().root, prefix, command.streams);
+        }
+        return digests;
+    }
+
     private void accept(ReplyProto reply) throws CommandFailure {
         switch (reply.getReplyCase()) {
             case ENTRIES -> select(reply.getEntries().getEntriesList());
@@ -138,10 +157,12 @@ final class TreeDownload {
 
     private void select(List<EntryProto> page) throws CommandFailure {
         byte[] wanted = new byte[page.size()];
+        // Nothing is written while a page is compared, so one check of each directory is enough.
+        Set<String> checkedDirectories = new HashSet<>();
         for (int i = 0; i < wanted.length; i++) {
             FileEntry entry = ManifestCodec.entry(page.get(i));
             try {
-                if (target().has(place(entry), entry, mayReplaceLinks)) {
+                if (isUnchanged(entry, checkedDirectories)) {
                     unchanged++;
                     advance(entry.sizeBytes());
                 } else {
@@ -155,8 +176,23 @@ final class TreeDownload {
         client.select(ByteString.copyFrom(wanted));
     }
 
+    private boolean isUnchanged(FileEntry entry, Set<String> checkedDirectories) throws CommandFailure, IOException {
+        Path place = target().find(name(entry), checkedDirectories);
+        if (place == null) {
+            return false;
+        }
+        Stamp stamp = TargetTree.stamp(place, mayReplaceLinks);
+        return stamp != null
+                && stamp.sizeBytes() == entry.sizeBytes()
+                && digests().of(new StampedFile(entry.path(), stamp), place).equals(entry.sha256());
+    }
+
     private Path place(FileEntry entry) throws CommandFailure, IOException {
-        return target().reach(entry.path().value().substring(prefix.length()));
+        return target().reach(name(entry));
+    }
+
+    private String name(FileEntry entry) {
+        return entry.path().value().substring(prefix.length());
     }
 
     private void begin(FileEntry entry) throws CommandFailure {

@@ -4,6 +4,7 @@ import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
+import io.filereplication.cli.cache.DigestCache;
 import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.session.NodeOption;
@@ -85,7 +86,7 @@ public final class DirectorySource implements Comparison.Source<LocalFile> {
                     : rules.deletes ? Action.UNSEEN : Action.STAYS;
             return new Step<>(action, position, source.path(), source, entry, null);
         }
-        Sha256 sha256 = cache.find(source);
+        Sha256 sha256 = cache.find(source.stamped());
         if (sha256 == null && !Files.isReadable(tree.file(source.path()))) {
             if (!Files.exists(tree.file(source.path()))) {
                 throw Commit.changed(tree.file(source.path()).toString(), "it is gone");
@@ -141,7 +142,7 @@ public final class DirectorySource implements Comparison.Source<LocalFile> {
     }
 
     private void requireUnchanged(LocalFile source) throws CommandFailure {
-        if (!tree.isUnchanged(source)) {
+        if (!source.stamp().isStillThatOf(tree.file(source.path()))) {
             throw Commit.changed(tree.file(source.path()).toString(), "it was written, replaced or removed");
         }
     }

@@ -2,7 +2,9 @@ package io.filereplication.cli.sync;
 
 import io.filereplication.FilePath;
 import io.filereplication.InvalidFilePathException;
-import io.filereplication.cli.change.ChangeStep;
+import io.filereplication.cli.cache.DigestCache;
+import io.filereplication.cli.cache.Stamp;
+import io.filereplication.cli.cache.StampedFile;
 import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.change.NameList;
 import io.filereplication.cli.console.ArgumentCheck;
@@ -22,6 +24,7 @@ import java.nio.file.InvalidPathException;
 import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import org.jspecify.annotations.Nullable;
@@ -67,30 +70,21 @@ public final class SourceTree implements AutoCloseable {
         static final Spool.Codec<LocalFile, LocalFileProto> CODEC =
                 new Spool.Codec<>(LocalFileProto.parser(), LocalFile::message, LocalFile::of, LocalFile::heapBytes);
 
+        StampedFile stamped() {
+            return new StampedFile(path, stamp);
+        }
+
         LocalFileProto message() {
-            return LocalFileProto.newBuilder()
-                    .setPath(ChangeStep.bytes(path))
+            return stamped()
+                    .message()
                     .setRole(role.ordinal())
                     .setPosition(position)
-                    .setType(stamp.type())
-                    .setDevice(stamp.device())
-                    .setInode(stamp.inode())
-                    .setSizeBytes(stamp.sizeBytes())
-                    .setModifiedNanos(stamp.modifiedNanos())
-                    .setChangedNanos(stamp.changedNanos())
                     .build();
         }
 
-        static LocalFile of(LocalFileProto file) {
-            Stamp stamp = new Stamp(
-                    file.getType(),
-                    file.getDevice(),
-                    file.getInode(),
-                    file.getSizeBytes(),
-                    file.getModifiedNanos(),
-                    file.getChangedNanos());
-            return new LocalFile(
-                    ChangeStep.path(file.getPath()), stamp, Role.values()[file.getRole()], file.getPosition());
+        static LocalFile of(LocalFileProto message) {
+            StampedFile file = StampedFile.of(message);
+            return new LocalFile(file.path(), file.stamp(), Role.values()[message.getRole()], message.getPosition());
         }
 
         long heapBytes() {
@@ -340,13 +334,22 @@ public final class SourceTree implements AutoCloseable {
         });
     }
 
-    /** Returns true if the file of {@code source} still has its stamp. */
-    boolean isUnchanged(LocalFile source) {
-        try {
-            return Stamp.of(file(source.path)).equals(source.stamp);
-        } catch (IOException e) {
-            return false;
-        }
+    /**
+     * Opens the cache of this tree. Call this before the files are found.
+     *
+     * @param cacheDirectory null to remember nothing
+     */
+    public DigestCache openCache(@Nullable Path cacheDirectory) {
+        return new DigestCache(cacheDirectory, root, prefix, Instant.now());
+    }
+
+    void save(DigestCache cache) {
+        cache.save(this::stampedSources, isList ? DigestCache.Others.KEEP : DigestCache.Others.FORGET, streams);
+    }
+
+    private Spool.Cursor<StampedFile> stampedSources() throws IOException {
+        Spool.Cursor<LocalFile> all = sources();
+        return () -> all.next() instanceof LocalFile next ? next.stamped() : null;
     }
 
     /** Returns the sources in path order. A name that a list repeats occurs once, with its first position. */

@@ -3,7 +3,9 @@ package io.filereplication.cli.read;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.Sha256;
 import io.filereplication.cli.Said;
+import io.filereplication.cli.cache.Caches;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.node.control.CommandFailure;
@@ -410,6 +412,29 @@ class DirectoryCommandsTest {
     }
 
     @Test
+    void theThirdDownloadReadsNoFileAndStillNoticesAWrite(@TempDir Path caches) throws Exception {
+        put("known/d/a");
+        Path file = work.resolve("d/a");
+        String[] get = {"get", "-r", "known/", work.toString(), "--cache", caches.toString()};
+        ask(get).succeeds();
+        Caches.awaitSettled(file);
+        assertThat(ask(get).succeeds().out()).contains("1 unchanged");
+        Sha256 registered = Caches.find(caches, work, "known/", "d/a");
+        assertThat(registered).isNotNull();
+
+        FileTime time = Files.getLastModifiedTime(file);
+        Files.setLastModifiedTime(Files.writeString(file, "KNOWN/D/A"), time);
+        assertThat(ask(get).succeeds().out()).contains("1 copied");
+
+        Files.writeString(file, "KNOWN/D/A");
+        Caches.pretend(caches, work, "known/", "d/a", registered);
+        assertThat(ask(get).succeeds().out()).as("the file is not read").contains("1 unchanged");
+        ask("get", "-r", "known/", work.toString(), "--cache=off").succeeds();
+        assertThat(file).hasContent("known/d/a");
+        assertFails(ask("get", "known/d/a", "-", "--cache=off"), ExitCode.USAGE, "add -r");
+    }
+
+    @Test
     void aDownloadOfSeveralPagesGetsTheMissingFilesOfEach() throws Exception {
         for (int i = 100; i < 400; i++) {
             Files.writeString(work.resolve("f" + i), "file " + i);
@@ -475,7 +500,7 @@ class DirectoryCommandsTest {
         GetCommand command = new GetCommand(new Streams(InputStream.nullInputStream(), none, none, false));
 
         try (ControlClient client = ControlClient.connect(home.resolve("control.socket"))) {
-            assertThat(new TreeDownload(command, client, writer, "moment/", work, false).run(TIMEOUT))
+            assertThat(new TreeDownload(command, client, writer, "moment/", work, null, false).run(TIMEOUT))
                     .isZero();
         }
 

@@ -8,11 +8,33 @@ import com.google.common.jimfs.Jimfs;
 import com.google.common.jimfs.PathNormalization;
 import java.nio.file.FileSystem;
 import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.HashSet;
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** {@code get -r} never writes to a file or a directory of another spelling. */
+/** {@code get -r} never writes to a file or a directory of another spelling, or through a link. */
 class TargetTreeTest {
+    @Test
+    void aDirectoryIsRememberedForComparingButCheckedAgainForAWrite(@TempDir Path root, @TempDir Path outside)
+            throws Exception {
+        TargetTree tree = new TargetTree(root);
+        Set<String> checked = new HashSet<>();
+        Path directory = Files.createDirectory(tree.root.resolve("d"));
+        assertThat(tree.find("d/a", checked)).isEqualTo(directory.resolve("a"));
+        Files.delete(directory);
+        Files.createSymbolicLink(directory, outside);
+
+        assertThat(tree.find("d/b", checked)).isEqualTo(directory.resolve("b"));
+        assertThat(tree.find("d/new/c", checked)).isNull();
+        assertThatThrownBy(() -> tree.reach("d/new/c")).hasMessageContaining("is a link");
+        assertThatThrownBy(() -> tree.find("d/b", new HashSet<>())).hasMessageContaining("is a link");
+        assertThat(outside).isEmptyDirectory();
+    }
+
     @ParameterizedTest
     @CsvSource({"A, a", "Ab, aB", "D/x, d/y", "caf\u00e9, cafe\u0301", "e\u0301/x, \u00e9/x"})
     void aTwinIsAnObstacleOnlyOnADiskThatFoldsNames(String first, String second) throws Exception {

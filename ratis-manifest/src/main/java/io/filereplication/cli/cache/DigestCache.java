@@ -1,13 +1,14 @@
-package io.filereplication.cli.sync;
+package io.filereplication.cli.cache;
 
 import static io.filereplication.disk.RecordCodec.crc;
 
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.cli.change.ChangeStep;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.Spool;
 import io.filereplication.cli.session.proto.Spooled.LearnedProto;
-import io.filereplication.cli.sync.SourceTree.LocalFile;
+import io.filereplication.log.Reasons;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -34,9 +35,9 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Remembers the SHA-256 of each source file between commands, for as long as the file keeps its {@link Stamp}. There is
- * one cache file for each pair of source directory and prefix. A missing, damaged or foreign cache file costs only
- * time. Not thread-safe.
+ * Remembers the SHA-256 of each local file between commands, for as long as the file keeps its {@link Stamp}. There is
+ * one cache file for each pair of local directory and prefix. A missing, damaged or foreign cache file costs only time.
+ * Not thread-safe.
  *
  * <pre>
  *   bytes  5  "FRDC" and the version, 1. Then one record for each file, in path order, big-endian:
@@ -48,7 +49,8 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  *
  * <p>Two writes within one tick of the file system's clock leave the same stamp. So a file is remembered only if its
- * ctime was older than a tick when the command began, and if its stamp after the hashing is still that of the walk.
+ * ctime was older than a tick when the command began, and if its stamp after the hashing is still the one that the
+ * command found.
  *
  * <p>The command keeps the digests, because the node may run in a container or as another user. Size and mtime alone
  * prove nothing, because builds and archives set the mtime.
@@ -89,12 +91,26 @@ public final class DigestCache implements AutoCloseable {
     private static final Duration MAX_UNUSED = Duration.ofDays(60);
     private static final String NAMES = "*.{digests,writing}";
 
-    private final SourceTree tree;
+    private final Path root;
+    private final String prefix;
     private final Instant begun;
     private final @Nullable Path file;
     private final Spool<Learned> learned = Spool.sorted(Learned.CODEC, (a, b) -> a.path.compareTo(b.path));
     private final Map<Long, Boolean> hasCtimeByDevice = new HashMap<>();
     private final Records known;
+
+    /** Lists the files that a command has found, in path order. */
+    @FunctionalInterface
+    public interface Found {
+        Spool.Cursor<StampedFile> read() throws IOException;
+    }
+
+    /** What happens to the records of the files that a command has not found. */
+    public enum Others {
+        /** The command has seen only a part of the directory. */
+        KEEP,
+        FORGET
+    }
 
     private record Learned(FilePath path, Sha256 sha256) {
         static final Spool.Codec<Learned, LearnedProto> CODEC = new Spool.Codec<>(
@@ -111,13 +127,16 @@ public final class DigestCache implements AutoCloseable {
 
     /**
      * @param directory of all cache files; null to remember nothing
-     * @param begun a time before the first stamp of {@code tree} was taken
+     * @param root the real path of the local directory
+     * @param prefix the path of {@code root} in the cluster: empty, or with a slash at its end
+     * @param begun a time before the first stamp was taken
      */
-    public DigestCache(@Nullable Path directory, SourceTree tree, Instant begun) {
-        this.tree = tree;
+    public DigestCache(@Nullable Path directory, Path root, String prefix, Instant begun) {
+        this.root = root;
+        this.prefix = prefix;
         this.begun = begun;
         // Two trees with the same name would only replace each other's cache.
-        String name = "%08x%08x.digests".formatted(tree.root.toString().hashCode(), tree.prefix.hashCode());
+        String name = "%08x%08x.digests".formatted(root.toString().hashCode(), prefix.hashCode());
         this.file = directory == null ? null : directory.resolve(name);
         this.known = new Records(open());
     }
@@ -155,24 +174,36 @@ public final class DigestCache implements AutoCloseable {
                 PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
     }
 
+    public boolean isOn() {
+        return file != null;
+    }
+
     /** Returns the digest of {@code source} if it is known. Call this in path order. */
-    @Nullable
-    Sha256 find(LocalFile source) throws IOException {
+    public @Nullable Sha256 find(StampedFile source) throws IOException {
         return known.find(source, null);
     }
 
-    /** Notes that the source of {@code path} had this digest when it was read, at some time after the walk. */
-    void learn(FilePath path, Sha256 sha256) throws IOException {
-        if (file != null) {
+    /** Notes that the file of {@code path} had this digest when it was read, at some time after its stamp was taken. */
+    public void learn(FilePath path, Sha256 sha256) throws IOException {
+        if (isOn()) {
             learned.add(new Learned(path, sha256));
         }
     }
 
-    /** Replaces the cache file if anything was learned. Forgets the files that a walk has not found. */
-    void save() throws IOException {
+    /** Replaces the cache file if anything was learned. A failure is only reported to the user. */
+    public void save(Found found, Others others, Streams streams) {
         if (file == null || learned.size() == 0) {
             return;
         }
+        try {
+            replace(file, found.read(), others);
+        } catch (IOException e) {
+            streams.notice("The next command will read the files again, because the cache cannot be written ("
+                    + Reasons.of(e) + "): name another directory with --cache");
+        }
+    }
+
+    private void replace(Path file, Spool.Cursor<StampedFile> sources, Others others) throws IOException {
         Path directory = file.resolveSibling("");
         if (!Files.isDirectory(directory)) {
             Files.createDirectories(
@@ -182,7 +213,7 @@ public final class DigestCache implements AutoCloseable {
         try {
             try (OutputStream out = new BufferedOutputStream(Files.newOutputStream(writing), BUFFER_BYTES);
                     Records old = new Records(open())) {
-                write(old, out);
+                write(sources, others, old, out);
             }
             // No fsync: the checksums reveal a torn file.
             Files.move(writing, file, StandardCopyOption.ATOMIC_MOVE);
@@ -192,13 +223,13 @@ public final class DigestCache implements AutoCloseable {
         deleteUnused(directory);
     }
 
-    private void write(Records old, OutputStream out) throws IOException {
+    private void write(Spool.Cursor<StampedFile> sources, Others others, Records old, OutputStream out)
+            throws IOException {
         out.write(MAGIC);
-        OutputStream unlisted = tree.isList() ? out : null;
+        OutputStream unlisted = others == Others.KEEP ? out : null;
         Spool.Cursor<Learned> digests = learned.read();
         Learned next = digests.next();
-        Spool.Cursor<LocalFile> sources = tree.sources();
-        for (LocalFile source = sources.next(); source != null; source = sources.next()) {
+        for (StampedFile source = sources.next(); source != null; source = sources.next()) {
             Sha256 sha256 = old.find(source, unlisted);
             for (; next != null && next.path.compareTo(source.path()) <= 0; next = digests.next()) {
                 if (next.path.equals(source.path()) && mayRemember(source)) {
@@ -214,14 +245,14 @@ public final class DigestCache implements AutoCloseable {
         }
     }
 
-    private boolean mayRemember(LocalFile source) {
+    private boolean mayRemember(StampedFile source) {
+        Path place = root.resolve(source.path().value().substring(prefix.length()));
         long changed = source.stamp().changedNanos();
         Duration tick = changed % TimeUnit.SECONDS.toNanos(1) == 0 ? COARSE_TICK : FINE_TICK;
         return source.stamp().isFile()
                 && Instant.EPOCH.plusNanos(changed).plus(tick).isBefore(begun)
-                && tree.isUnchanged(source)
-                && hasCtimeByDevice.computeIfAbsent(
-                        source.stamp().device(), device -> hasCtime(tree.file(source.path())));
+                && source.stamp().isStillThatOf(place)
+                && hasCtimeByDevice.computeIfAbsent(source.stamp().device(), _ -> hasCtime(place));
     }
 
     static boolean hasCtime(Path file) {
@@ -232,7 +263,7 @@ public final class DigestCache implements AutoCloseable {
         }
     }
 
-    private static byte[] record(LocalFile source, Sha256 sha256) {
+    private static byte[] record(StampedFile source, Sha256 sha256) {
         Stamp stamp = source.stamp();
         ByteBuffer record = ByteBuffer.allocate(FIXED_BYTES + source.path().utf8Length())
                 .putShort((short) source.path().utf8Length())
@@ -291,7 +322,7 @@ public final class DigestCache implements AutoCloseable {
          * {@code passed}.
          */
         @Nullable
-        Sha256 find(LocalFile source, @Nullable OutputStream passed) throws IOException {
+        Sha256 find(StampedFile source, @Nullable OutputStream passed) throws IOException {
             int length = source.path().copyUtf8To(wanted);
             while (hasRecord()) {
                 int path = buffer.position() + Short.BYTES;

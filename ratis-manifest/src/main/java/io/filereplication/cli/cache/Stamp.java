@@ -1,4 +1,4 @@
-package io.filereplication.cli.sync;
+package io.filereplication.cli.cache;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -16,14 +16,14 @@ import java.util.concurrent.TimeUnit;
  * @param type the bits of the mode that say what kind of object this is
  * @param changedNanos the ctime, since the epoch
  */
-record Stamp(int type, long device, long inode, long sizeBytes, long modifiedNanos, long changedNanos) {
+public record Stamp(int type, long device, long inode, long sizeBytes, long modifiedNanos, long changedNanos) {
     private static final String FIELDS = "unix:mode,dev,ino,size,lastModifiedTime,ctime";
     private static final int TYPE_BITS = 0xf000;
     private static final int DIRECTORY = 0x4000;
     private static final int FILE = 0x8000;
     private static final int LINK = 0xa000;
 
-    static Stamp of(Path file, LinkOption... options) throws IOException {
+    public static Stamp of(Path file, LinkOption... options) throws IOException {
         Map<String, Object> found = Files.readAttributes(file, FIELDS, options);
         return new Stamp(
                 (Integer) field(found, "mode") & TYPE_BITS,
@@ -34,23 +34,32 @@ record Stamp(int type, long device, long inode, long sizeBytes, long modifiedNan
                 ((FileTime) field(found, "ctime")).to(TimeUnit.NANOSECONDS));
     }
 
+    /** Returns true if {@code file}, or the target of this link, still has this stamp. */
+    public boolean isStillThatOf(Path file) {
+        try {
+            return equals(of(file));
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
     private static Object field(Map<String, Object> found, String name) {
         return Objects.requireNonNull(found.get(name), name);
     }
 
-    boolean isFile() {
+    public boolean isFile() {
         return type == FILE;
     }
 
-    boolean isDirectory() {
+    public boolean isDirectory() {
         return type == DIRECTORY;
     }
 
-    boolean isLink() {
+    public boolean isLink() {
         return type == LINK;
     }
 
-    boolean isSameInode(Stamp other) {
+    public boolean isSameInode(Stamp other) {
         return device == other.device && inode == other.inode;
     }
 }
