@@ -128,12 +128,19 @@ final class Puts {
         }
     }
 
-    /** Opens the bytes of a put that is not durable yet, or returns null. */
+    /** Opens the bytes of a put that is not durable yet. After a null, the caller finds the file if it was kept. */
     @Nullable
     OpenFile open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         Written put = unsynced.isEmpty() ? null : unsynced.get(Names.of(path, sha256));
-        Disk.Reader in = put == null || put.sizeBytes() != sizeBytes ? null : disk.read(Names.inPartial(put.name));
-        return put == null || in == null ? null : new OpenBytes(path, put.content, in);
+        if (put == null || put.sizeBytes() != sizeBytes) {
+            return null;
+        }
+        Disk.Reader in = disk.read(Names.inPartial(put.name));
+        if (in == null) {
+            put.awaitRecord();
+            return null;
+        }
+        return new OpenBytes(path, put.content, in);
     }
 
     /** The bytes of the running put with this upload id, or null. */
@@ -340,6 +347,12 @@ final class Puts {
             } finally {
                 lock.unlock();
             }
+        }
+
+        /** Waits for a running {@link #syncBytes}, which records the kept file only after it has renamed it. */
+        void awaitRecord() {
+            lock.lock();
+            lock.unlock();
         }
 
         private boolean syncAndKeep() {

@@ -7,15 +7,21 @@ import static io.filereplication.store.StoreFixture.put;
 import static io.filereplication.store.StoreFixture.receive;
 import static io.filereplication.store.StoreFixture.served;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Disk;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.SimulatedCrash;
+import io.filereplication.store.FileSource.Opening;
 import io.filereplication.store.PullStore.Outcome;
 import io.filereplication.store.PullStore.Result;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Proxy;
+import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -26,7 +32,9 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -132,6 +140,46 @@ final class StoreThreadsTest {
         }
         assertThat(next.page(null, 1_000)).hasSize(published.size());
         next.close();
+    }
+
+    /** The origin reads a small file for its hold request while another thread keeps the file. */
+    @Test
+    void aPutCanBeOpenedBetweenItsRenameAndItsRecord() throws Exception {
+        AtomicReference<Runnable> afterRename = new AtomicReference<>(() -> {});
+        Store store = fixture.start(afterEachRename(
+                new MemoryDisk(), () -> afterRename.getAndSet(() -> {}).run()));
+        try (PutFile put = store.beginPut(FilePath.of("a"), 10)) {
+            put.write(ByteBuffer.wrap(bytes(10, 1)));
+            PendingFile file = put.finish();
+            FutureTask<Opening> opening = new FutureTask<>(() -> store.open(file.path(), file.sha256(), 10));
+            afterRename.set(() -> {
+                Thread reader = Thread.ofPlatform().start(opening);
+                await().forever().until(() -> opening.isDone() || reader.getState() == Thread.State.WAITING);
+            });
+
+            file.sync();
+
+            assertThat(opening.get())
+                    .isInstanceOfSatisfying(
+                            Opening.Opened.class, opened -> opened.file().close());
+            file.close();
+        }
+        store.close();
+    }
+
+    private static Disk afterEachRename(Disk disk, Runnable action) {
+        return (Disk) Proxy.newProxyInstance(
+                Disk.class.getClassLoader(), new Class<?>[] {Disk.class}, (_, method, arguments) -> {
+                    try {
+                        Object result = method.invoke(disk, arguments);
+                        if (method.getName().equals("rename")) {
+                            action.run();
+                        }
+                        return result;
+                    } catch (InvocationTargetException e) {
+                        throw e.getCause();
+                    }
+                });
     }
 
     /** Closing the node interrupts its threads. The bytes are kept for the next start. */
