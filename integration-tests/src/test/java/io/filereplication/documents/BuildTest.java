@@ -8,6 +8,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import java.util.regex.Matcher;
@@ -36,6 +37,9 @@ class BuildTest {
             \tat org.junit.jupiter.api.Assumptions.assumeTrue(Assumptions.java:1)
             ]]></skipped>""";
 
+    /** The time of the jars of each version. */
+    private static final Map<String, String> OUTPUT_TIMESTAMPS = Map.of("3.0.0", "2026-01-01T00:00:00Z");
+
     @TempDir
     Path checkout;
 
@@ -60,6 +64,19 @@ class BuildTest {
                 .isNotEmpty()
                 .isSubsetOf(find("-D" + PROPERTY + "=\\$\\{\\1}", pom))
                 .isSubsetOf(find("<" + PROPERTY, pom));
+    }
+
+    /** The launcher tells jars apart by their size and time, so an archive of classes could outlive its jar. */
+    @Test
+    void eachVersionHasItsOwnTime() throws IOException {
+        String pom = Documents.read("pom.xml");
+        String version = find("<version>(.+)</version>", pom).getFirst();
+        String time = find("<project.build.outputTimestamp>(.+)</", pom).getFirst();
+
+        assertThat(OUTPUT_TIMESTAMPS)
+                .as("set project.build.outputTimestamp to the day of the release, and add it to OUTPUT_TIMESTAMPS")
+                .containsEntry(version, time);
+        assertThat(OUTPUT_TIMESTAMPS.values()).doesNotHaveDuplicates();
     }
 
     @Test
