@@ -1,6 +1,5 @@
 package io.filereplication.setup;
 
-import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.server.RaftServerConfigKeys;
@@ -16,12 +15,12 @@ public final class RecommendedSettings {
     public static void applyTimingAndCache(RaftProperties settings) {
         // By default, Ratis starts an election after 150 ms of silence, which is shorter than a pause of a busy
         // machine.
-        if (Stream.of(
-                        RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY,
-                        RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY,
-                        RaftServerConfigKeys.Rpc.FIRST_ELECTION_TIMEOUT_MIN_KEY,
-                        RaftServerConfigKeys.Rpc.FIRST_ELECTION_TIMEOUT_MAX_KEY)
-                .allMatch(key -> settings.get(key) == null)) {
+        if (settings.get(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY) == null
+                && settings.get(RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY) == null) {
+            if (settings.get(RaftServerConfigKeys.Rpc.FIRST_ELECTION_TIMEOUT_MAX_KEY) != null) {
+                // Otherwise this minimum would follow the new one, and could exceed its maximum.
+                settings.setIfUnset(RaftServerConfigKeys.Rpc.FIRST_ELECTION_TIMEOUT_MIN_KEY, "150ms");
+            }
             settings.set(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY, "1s");
             settings.set(RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY, "2s");
         }

@@ -17,8 +17,10 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Each key has a default, a getter and a setter that match. */
@@ -89,6 +91,29 @@ class FileReplicationConfigKeysTest {
         assertThat(RaftServerConfigKeys.Snapshot.autoTriggerEnabled(own)).isTrue();
         assertThat(RaftServerConfigKeys.Rpc.slownessTimeout(own))
                 .isGreaterThan(RaftServerConfigKeys.Rpc.timeoutMax(own));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"50ms, 100ms, 50, 100", "50ms, , 50, 2000", ", 400ms, 150, 400"})
+    void theTimeoutOfTheFirstElectionDoesNotShortenTheOthers(
+            @Nullable String min, @Nullable String max, long minMillis, long maxMillis) {
+        RaftProperties own = new RaftProperties();
+        if (min != null) {
+            own.set(RaftServerConfigKeys.Rpc.FIRST_ELECTION_TIMEOUT_MIN_KEY, min);
+        }
+        if (max != null) {
+            own.set(RaftServerConfigKeys.Rpc.FIRST_ELECTION_TIMEOUT_MAX_KEY, max);
+        }
+
+        FileReplicationConfigKeys.applyRecommendedExceptSnapshots(own);
+
+        assertThat(List.of(
+                        RaftServerConfigKeys.Rpc.timeoutMin(own),
+                        RaftServerConfigKeys.Rpc.timeoutMax(own),
+                        RaftServerConfigKeys.Rpc.firstElectionTimeoutMin(own),
+                        RaftServerConfigKeys.Rpc.firstElectionTimeoutMax(own)))
+                .map(timeout -> timeout.toLong(TimeUnit.MILLISECONDS))
+                .containsExactly(1_000L, 2_000L, minMillis, maxMillis);
     }
 
     @Test
