@@ -11,6 +11,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -327,6 +328,17 @@ public interface FileReplication {
      * across restarts. When it changes, a new {@link #view} is due. {@link #follow} makes these views for you.
      */
     long lastSwitch();
+
+    /**
+     * Shows the problem of {@code source}, while it has one, in this node's status. Any thread calls the source, which
+     * must neither block nor throw. An implementation without a status, such as a program's wrapper, does nothing.
+     *
+     * @return removes the source
+     */
+    @Internal
+    default Runnable reportProblems(Supplier<Optional<Problem>> source) {
+        return () -> {};
+    }
 
     /** Tells {@code OneWriter} when to write. The result can change, so do not keep it. */
     @Internal

@@ -16,6 +16,7 @@ import io.filereplication.HoldAnswer;
 import io.filereplication.Leadership;
 import io.filereplication.Lsn;
 import io.filereplication.OpenFile;
+import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.TooFewCopiesException;
 import io.filereplication.disk.Names;
@@ -51,6 +52,7 @@ import java.util.SequencedMap;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
@@ -84,6 +86,7 @@ public final class LocalFileReplication extends Writes {
 
     private volatile boolean closed;
     private volatile @Nullable Leadership leadership;
+    private volatile List<Supplier<Optional<Problem>>> problemSources = new CopyOnWriteArrayList<>();
 
     /**
      * {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. {@link OfflineIndex} explains
@@ -110,6 +113,22 @@ public final class LocalFileReplication extends Writes {
                 log);
         node.manifest().addListener(followers);
         store.watchPublished(followers::published);
+    }
+
+    @Override
+    public Runnable reportProblems(Supplier<Optional<Problem>> source) {
+        problemSources.add(source);
+        return () -> problemSources.remove(source);
+    }
+
+    /** The present problems of the sources that {@link #reportProblems} has got. */
+    public List<Problem> reportedProblems() {
+        return problemSources.stream().flatMap(source -> source.get().stream()).toList();
+    }
+
+    /** Shares the sources of the node's former server, so that no concurrent addition or removal is lost. */
+    void shareProblemSources(LocalFileReplication former) {
+        problemSources = former.problemSources;
     }
 
     /** Call this before the program gets this object. */

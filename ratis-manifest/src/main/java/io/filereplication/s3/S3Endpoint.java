@@ -3,6 +3,7 @@ package io.filereplication.s3;
 import static org.apache.ratis.thirdparty.io.netty.util.NetUtil.toSocketAddressString;
 
 import io.filereplication.FileReplication;
+import io.filereplication.Problem;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.AccessDeniedException;
@@ -68,6 +69,8 @@ public final class S3Endpoint implements AutoCloseable {
     private final ScheduledExecutorService timer;
     private final Duration drainTimeout;
     private final InetSocketAddress address;
+    private final Runnable endReports;
+    private volatile boolean isClosed;
 
     private S3Endpoint(Builder settings, KeysFile keys, @Nullable TlsPair tls) throws IOException {
         this.tls = tls;
@@ -104,6 +107,7 @@ public final class S3Endpoint implements AutoCloseable {
                 .bind(settings.address)
                 .awaitUninterruptibly();
         listener = bound.channel();
+        endReports = settings.files.reportProblems(() -> problem().map(Problem.Code.S3_KEYS_REJECTED::problem));
         if (!bound.isSuccess()) {
             close();
             throw new IOException(
@@ -151,9 +155,15 @@ public final class S3Endpoint implements AutoCloseable {
 
     /**
      * Says in a sentence why the endpoint does not work as configured: its file of keys or a file for TLS has become
-     * invalid, or its certificate has expired. Never blocks.
+     * invalid, or its certificate has expired. Empty after {@link #close}. Never blocks.
+     *
+     * <p>The endpoint shows this problem in the status of its node. If it was built on your own wrapper around
+     * {@link FileReplication}, pass this method to {@code ReplicatedGroup.addProblemSource} instead.
      */
     public Optional<String> problem() {
+        if (isClosed) {
+            return Optional.empty();
+        }
         return Stream.concat(
                         shared.keys().problem().stream(), Stream.ofNullable(tls).flatMap(TlsPair::problems))
                 .reduce((first, second) -> first + ". " + second);
@@ -178,6 +188,8 @@ public final class S3Endpoint implements AutoCloseable {
      */
     @Override
     public void close() {
+        isClosed = true;
+        endReports.run();
         if (listener.isOpen()) {
             listener.close().awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
         }

@@ -242,6 +242,7 @@ class ConfiguredNodeTest {
         SimpleMeterRegistry registry = new SimpleMeterRegistry();
         new FileReplicationMetrics(node).bindTo(registry);
         group.addProblemSource(() -> Optional.of("of the program"));
+        Runnable endReports = files.reportProblems(() -> Optional.of(Problem.Code.UNKNOWN.problem("of an endpoint")));
         node.limitIncoming(OptionalLong.of(10_000_000), OptionalLong.empty());
         Path control = directory.resolve("control");
         group.openControlSocket(control);
@@ -278,7 +279,9 @@ class ConfiguredNodeTest {
                 .allMatch(meter -> meter.getId().getTags().stream()
                         .anyMatch(tag -> tag.getValue().equals(id)));
         assertThat(node.prometheusMetrics()).contains(id);
-        assertThat(group.members().here().problems()).contains("of the program");
+        assertThat(group.members().here().problems()).contains("of the program", "of an endpoint");
+        endReports.run();
+        assertThat(group.members().here().problems()).doesNotContain("of an endpoint");
         var incoming = group.parts().context.node().incoming;
         incoming.charge(NodeId.of("n1"), Integer.MAX_VALUE);
         assertThat(incoming.take(NodeId.of("n1"), 1))

@@ -3,8 +3,18 @@ package io.filereplication.plugin;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.FileReplication;
+import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
+import io.filereplication.s3.S3Endpoint;
 import io.filereplication.testing.CapturedLog;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumSet;
@@ -21,6 +31,7 @@ import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 
 /** The log and the metric {@code problems} of a real server have the problems of its status. */
 @Tag("slow")
@@ -65,6 +76,55 @@ class ProblemListTest {
                     .allSatisfy(code -> assertThat(linesWith("no longer has the problem [" + code.id()))
                             .isNotEmpty());
         });
+    }
+
+    @Test
+    void anS3EndpointReportsItsProblemOnceUntilItIsClosed(@TempDir Path directory) throws Exception {
+        EmbeddedMember n1 = cluster.member("n1");
+        ReplicatedGroup group = cluster.start(n1.nodeBuilder(cluster.group(n1))).group();
+
+        try (S3Endpoint endpoint = endpointWithRejectedKeys(group.files(), directory.resolve("keys"))) {
+            assertThat(codesOfKeys(group)).containsExactly(Code.S3_KEYS_REJECTED);
+
+            group.addProblemSource(endpoint::problem);
+            group.addProblemSource(Code.S3_KEYS_REJECTED, endpoint::problem);
+            assertThat(codesOfKeys(group)).containsExactly(Code.S3_KEYS_REJECTED);
+        }
+        assertThat(codesOfKeys(group)).isEmpty();
+
+        try (S3Endpoint endpoint = endpointWithRejectedKeys(wrapper(group.files()), directory.resolve("other"))) {
+            assertThat(codesOfKeys(group)).isEmpty();
+
+            group.addProblemSource(Code.S3_KEYS_REJECTED, endpoint::problem);
+            assertThat(codesOfKeys(group)).containsExactly(Code.S3_KEYS_REJECTED);
+        }
+        assertThat(codesOfKeys(group)).isEmpty();
+    }
+
+    private static S3Endpoint endpointWithRejectedKeys(FileReplication files, Path keys) throws Exception {
+        Files.writeString(keys, "[a]\naws_access_key_id = a\naws_secret_access_key = " + "s".repeat(40));
+        Files.setPosixFilePermissions(keys, PosixFilePermissions.fromString("rw-------"));
+        InetSocketAddress address = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
+        S3Endpoint endpoint = S3Endpoint.newBuilder(files, address, keys).start();
+        Files.setPosixFilePermissions(keys, PosixFilePermissions.fromString("rw-r--r--"));
+        await().atMost(TIMEOUT).until(() -> endpoint.problem().isPresent());
+        return endpoint;
+    }
+
+    /** Like a program's own class, which passes on only the methods that it must implement. */
+    private static FileReplication wrapper(FileReplication files) {
+        InvocationHandler handler = (proxy, method, arguments) -> method.isDefault()
+                ? InvocationHandler.invokeDefault(proxy, method, arguments)
+                : method.invoke(files, arguments);
+        return (FileReplication) Proxy.newProxyInstance(
+                FileReplication.class.getClassLoader(), new Class<?>[] {FileReplication.class}, handler);
+    }
+
+    private static List<Code> codesOfKeys(ReplicatedGroup group) {
+        return group.members().here().problemDetails().stream()
+                .filter(problem -> problem.sentence().contains("old keys stay in use"))
+                .map(Problem::code)
+                .toList();
     }
 
     @Test

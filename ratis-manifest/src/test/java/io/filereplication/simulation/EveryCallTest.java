@@ -9,6 +9,7 @@ import java.lang.reflect.Modifier;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.function.Supplier;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
@@ -26,6 +27,8 @@ final class EveryCallTest {
         unused.removeIf(method -> Modifier.isStatic(method.getModifiers()));
         // Returns a part of the plugin, which the simulation does not have. OneWriterOnNodesTest uses the real one.
         unused.remove(FileReplication.class.getMethod("leadership"));
+        // The simulation has no status either. ProblemListTest uses the real one.
+        unused.remove(FileReplication.class.getMethod("reportProblems", Supplier.class));
 
         try (CarrierPool pool = new CarrierPool("calls")) {
             for (long seed = 1; seed <= MAX_SEEDS && !unused.isEmpty(); seed++) {
