@@ -40,4 +40,7 @@ public interface Leadership {
 
     /** Ends the report of {@link #addWriter}. Call this when the writer can no longer commit. */
     void removeWriter(String prefix);
+
+    /** The way from a writer of this node to the writer of the leader. */
+    CommandPort commands();
 }

@@ -2,6 +2,7 @@ package io.filereplication.client;
 
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
+import io.filereplication.CommandPort;
 import io.filereplication.DeletedFile;
 import io.filereplication.EmptiedTrash;
 import io.filereplication.FileChange;
@@ -71,6 +72,7 @@ import java.util.Optional;
 import java.util.Queue;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
@@ -194,7 +196,8 @@ public class InMemoryFileReplication implements FileReplication {
      * for several instances. Until this call, the first one that starts is the leader. Only this call and a migration
      * move the leadership, even if an engine keeps failing.
      *
-     * @param address the address of the writer that leads from now on; null if none does
+     * @param address the address of the writer that leads from now on, or {@code directory.toString()} of a writer
+     *     without an address; null if none leads
      */
     public void setLeader(@Nullable String address) {
         leader.choice.set(Optional.ofNullable(address));
@@ -206,7 +209,10 @@ public class InMemoryFileReplication implements FileReplication {
         return leader;
     }
 
-    private static final class ChosenLeader implements Leadership {
+    private static final class ChosenLeader implements Leadership, CommandPort {
+        private record Writer(String instance, String prefix) {}
+
+        private final Map<Writer, Receiver> receivers = new ConcurrentHashMap<>();
         /** Null before the first choice. */
         final AtomicReference<Optional<String>> choice = new AtomicReference<>();
         /** The address of each open hold. */
@@ -244,6 +250,33 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public void removeWriter(String prefix) {}
+
+        @Override
+        public CommandPort commands() {
+            return this;
+        }
+
+        @Override
+        public void addReceiver(String instance, String prefix, Receiver receiver) {
+            receivers.put(new Writer(instance, prefix), receiver);
+        }
+
+        @Override
+        public void removeReceiver(String instance, String prefix, Receiver receiver) {
+            receivers.remove(new Writer(instance, prefix), receiver);
+        }
+
+        @Override
+        public Reply send(Command command) throws IOException, InterruptedException {
+            String leader = Objects.requireNonNull(choice.get()).orElse(null);
+            if (leader == null) {
+                return Reply.of(Outcome.NOT_APPLIED, "No instance leads");
+            }
+            Receiver receiver = receivers.get(new Writer(leader, command.prefix()));
+            return receiver == null
+                    ? Reply.noWriter(leader, command.prefix())
+                    : receiver.receive(command, KeepAlive.NONE);
+        }
     }
 
     private void deliverEvents() {

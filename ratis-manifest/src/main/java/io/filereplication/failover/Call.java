@@ -1,14 +1,21 @@
 package io.filereplication.failover;
 
+import io.filereplication.ChangeRefusedException;
+import io.filereplication.ChangeRefusedException.Reason;
+import io.filereplication.CommandPort.Outcome;
+import io.filereplication.CommandPort.Reply;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.log.Reasons;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /** One call of {@link OneWriter}. It ends once, so a failure after the first has no effect. Thread-safe. */
@@ -20,15 +27,6 @@ abstract sealed class Call<E> {
         REPEATED,
         /** Gets a checkpoint of its own, and may run for any time. */
         ALONE
-    }
-
-    /** A command had no effect and never will have one, and it is not at fault, so its sender may repeat it. */
-    static final class NotAppliedException extends IOException {
-        private static final long serialVersionUID = 1L;
-
-        NotAppliedException(String message) {
-            super(message);
-        }
     }
 
     private final CompletableFuture<@Nullable Void> outcome = new CompletableFuture<>();
@@ -48,8 +46,8 @@ abstract sealed class Call<E> {
     }
 
     /** Like {@link #fail}, for a failure that this call has caused itself. */
-    final void blame(IOException failure) {
-        outcome.completeExceptionally(failure);
+    void blame(IOException failure) {
+        fail(failure);
     }
 
     /** Returns true if the {@link Watchdog} lets this call run for any time. */
@@ -59,6 +57,10 @@ abstract sealed class Call<E> {
 
     boolean hasEnded() {
         return outcome.isDone();
+    }
+
+    boolean hasSucceeded() {
+        return outcome.state() == Future.State.SUCCESS;
     }
 
     boolean isAwaited() {
@@ -71,20 +73,28 @@ abstract sealed class Call<E> {
         } catch (ExecutionException e) {
             throw Reasons.asIoException(e);
         } catch (InterruptedException e) {
-            hasGivenUp = true;
+            giveUp();
             throw e;
         }
     }
 
-    void await(Duration timeout) throws IOException, InterruptedException, TimeoutException {
+    /** Returns false if the call has not ended within {@code timeout}. */
+    boolean awaitEnd(Duration timeout) throws InterruptedException {
         try {
             outcome.get(timeout.toNanos(), TimeUnit.NANOSECONDS);
-        } catch (ExecutionException e) {
-            throw Reasons.asIoException(e);
-        } catch (InterruptedException | TimeoutException e) {
-            hasGivenUp = true;
-            throw e;
+            return true;
+        } catch (ExecutionException | TimeoutException _) {
+            return hasEnded();
         }
+    }
+
+    void giveUp() {
+        hasGivenUp = true;
+    }
+
+    static OutcomeUnknownException unknown(String why) {
+        var lost = new IOException("Read the data to find out whether the write has taken effect");
+        return new OutcomeUnknownException(why, CompletableFuture.failedFuture(lost));
     }
 
     static sealed class Callback<E, R extends @Nullable Object> extends Call<E> {
@@ -125,17 +135,48 @@ abstract sealed class Call<E> {
     static final class Command<E> extends Callback<E, byte[]> {
         final int sizeBytes;
 
+        private final AtomicReference<@Nullable Reply> failed = new AtomicReference<>();
+
         Command(OneWriter.Write<E, byte[]> write, int sizeBytes, Sharing sharing, long arrivalNanos) {
             super(write, sharing, arrivalNanos);
             this.sizeBytes = sizeBytes;
         }
 
         @Override
+        void blame(IOException failure) {
+            boolean isInvalid = failure instanceof ChangeRefusedException refused && refused.reason() == Reason.INVALID;
+            end(isInvalid ? Outcome.INVALID : Outcome.FAILED, failure);
+        }
+
+        @Override
         void fail(IOException failure) {
-            super.fail(
-                    failure instanceof OutcomeUnknownException
-                            ? failure
-                            : new NotAppliedException(Reasons.of(failure)));
+            if (failure instanceof OutcomeUnknownException) {
+                end(Outcome.UNKNOWN, new IOException("The writer has not learned the outcome of its commit"));
+            } else {
+                end(Outcome.NOT_APPLIED, failure);
+            }
+        }
+
+        private void end(Outcome outcome, IOException failure) {
+            failed.compareAndSet(null, Reply.of(outcome, Reasons.of(failure)));
+            super.fail(failure);
+        }
+
+        /** The outcome so far. Never blocks. */
+        Reply reply() {
+            if (!hasEnded()) {
+                return Reply.of(Outcome.UNKNOWN, "The writer has not committed the command in time");
+            }
+            if (!hasSucceeded()) {
+                return Objects.requireNonNull(failed.get());
+            }
+            try {
+                return new Reply(Outcome.APPLIED, result());
+            } catch (IOException e) {
+                boolean isUnknown = e instanceof OneWriter.UnknownCommandException;
+                return Reply.of(
+                        isUnknown ? Outcome.UNKNOWN_COMMAND : Outcome.UNCHANGED, String.valueOf(e.getMessage()));
+            }
         }
     }
 

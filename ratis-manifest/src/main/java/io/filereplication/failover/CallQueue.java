@@ -69,6 +69,13 @@ final class CallQueue<E> {
         }
     }
 
+    /** Never fails a call that has begun, because the writer may be committing it. */
+    void failIfWaiting(Call<E> call, Supplier<IOException> failure) {
+        if (withdraw(call)) {
+            call.fail(failure.get());
+        }
+    }
+
     /** Waits for the next call, unless one waits already and the writer can take it. */
     @SuppressWarnings("WaitNotInLoop") // an early return is only an early poll
     synchronized void poll(boolean canWrite, long timeoutMillis) throws InterruptedException {

@@ -2,8 +2,11 @@ package io.filereplication.failover;
 
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.ChangeRefusedException.Reason;
-import io.filereplication.OutcomeUnknownException;
-import io.filereplication.failover.Call.NotAppliedException;
+import io.filereplication.CommandPort;
+import io.filereplication.CommandPort.Command;
+import io.filereplication.CommandPort.KeepAlive;
+import io.filereplication.CommandPort.Outcome;
+import io.filereplication.CommandPort.Reply;
 import io.filereplication.failover.Call.Sharing;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Deadline;
@@ -13,19 +16,24 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeoutException;
+import java.util.Objects;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 
-/**
- * Takes each command of {@link OneWriter#submit} to the writer, and repeats it while it is not applied. Thread-safe.
- */
-final class Commands<E> {
+/** Both ends of {@link OneWriter#submit}: repeats a command while it is not applied, and queues it. Thread-safe. */
+final class Commands<E> implements CommandPort.Receiver {
     private static final Backoff REPEATS = new Backoff(Duration.ofMillis(2), Duration.ofMillis(100));
+    private static final Duration KEEP_ALIVE = Duration.ofSeconds(1);
+    /** Each command of this instance takes one permit, and another one for each {@link #BYTES_PER_PERMIT}. */
+    private static final int PERMITS = 128;
+
+    private static final int BYTES_PER_PERMIT = 256 << 10;
 
     private final Instance instance;
     private final CallQueue<E> calls;
     private final OneWriter.Handler<E> handler;
     private final Ticker clock;
+    private final Semaphore underWay = new Semaphore(PERMITS, true);
 
     Commands(Instance instance, CallQueue<E> calls, OneWriter.Handler<E> handler, Ticker clock) {
         this.instance = instance;
@@ -36,66 +44,83 @@ final class Commands<E> {
 
     byte[] submit(byte[] command, Duration timeout) throws IOException, InterruptedException {
         var deadline = new Deadline(System::nanoTime, timeout);
-        for (int repeats = 0; ; repeats++) {
-            if (calls.isClosed()) {
-                throw instance.closed();
-            }
-            try {
-                return applyHere(command, repeats == 0 ? Sharing.NEW : Sharing.REPEATED, deadline);
-            } catch (NotAppliedException e) {
-                Thread.sleep(Collections.min(List.of(REPEATS.pause(repeats), deadline.left())));
-                if (deadline.isOver()) {
-                    throw new ChangeRefusedException(
-                            Reason.NOT_SENT,
-                            "The command was not applied within " + timeout.toMillis() + " ms: " + e.getMessage(),
-                            Map.of());
-                }
-            }
+        int permits = 1 + command.length / BYTES_PER_PERMIT;
+        if (!underWay.tryAcquire(permits, deadline.left().toNanos(), TimeUnit.NANOSECONDS)) {
+            throw timedOut(timeout, "Too many commands of this instance wait for the writer");
         }
-    }
-
-    private byte[] applyHere(byte[] command, Sharing sharing, Deadline deadline)
-            throws IOException, InterruptedException {
-        Call.Command<E> call = enqueue(command, sharing);
+        Reply reply;
         try {
-            call.await(deadline.left());
-        } catch (TimeoutException _) {
-            giveUp(call);
-        } catch (InterruptedException e) {
-            calls.withdraw(call);
-            throw e;
+            reply = deliver(command, deadline);
+        } finally {
+            underWay.release(permits);
         }
-        return call.result();
+        return switch (reply.outcome()) {
+            case APPLIED -> reply.bytes();
+            case UNCHANGED -> throw new OneWriter.UnchangedException(reply.reason());
+            case UNKNOWN_COMMAND -> throw new OneWriter.UnknownCommandException(reply.reason());
+            case INVALID -> throw new ChangeRefusedException(Reason.INVALID, reply.reason(), Map.of());
+            case FAILED -> throw new ChangeRefusedException(Reason.NOT_SENT, reply.reason(), Map.of());
+            case NOT_APPLIED -> throw timedOut(timeout, reply.reason());
+            case UNKNOWN -> throw Call.unknown(reply.reason());
+        };
     }
 
-    private Call.Command<E> enqueue(byte[] command, Sharing sharing) {
-        var call = new Call.Command<E>(engine -> apply(engine, command), command.length, sharing, clock.nanoTime());
-        if (!instance.isLeader()) {
-            call.fail(instance.notWriter());
-        } else if (!calls.add(call)) {
-            call.fail(calls.isClosed() ? instance.closed() : new IOException("Too many commands wait for the writer"));
+    private Reply deliver(byte[] bytes, Deadline deadline) throws IOException, InterruptedException {
+        for (int repeats = 0; !calls.isClosed(); repeats++) {
+            var command = new Command(instance.prefix(), bytes, repeats > 0, deadline.left());
+            Reply reply = instance.isLeader()
+                    ? receive(command, KeepAlive.NONE)
+                    : instance.port().send(command);
+            Duration pause = REPEATS.pause(repeats);
+            // An attempt without time would only turn this certain outcome into an unknown one.
+            if (reply.outcome() != Outcome.NOT_APPLIED || deadline.left().compareTo(pause.multipliedBy(2)) < 0) {
+                return reply;
+            }
+            Thread.sleep(pause);
         }
-        return call;
+        throw instance.closed();
+    }
+
+    private static ChangeRefusedException timedOut(Duration timeout, String reason) {
+        return new ChangeRefusedException(
+                Reason.NOT_SENT,
+                "The command was not applied within " + timeout.toMillis() + " ms. " + reason,
+                Map.of());
+    }
+
+    @Override
+    public Reply receive(Command command, KeepAlive keepAlive) throws IOException, InterruptedException {
+        if (!instance.isLeader()) {
+            return Reply.of(Outcome.NOT_APPLIED, "The leadership has moved");
+        }
+        var call = new Call.Command<E>(
+                engine -> apply(engine, command.bytes()),
+                command.bytes().length,
+                command.isRepeated() ? Sharing.REPEATED : Sharing.NEW,
+                clock.nanoTime());
+        if (!calls.add(call)) {
+            return Reply.of(
+                    Outcome.NOT_APPLIED, calls.isClosed() ? "The writer is closed" : "The writer's queue is full");
+        }
+        var deadline = new Deadline(System::nanoTime, command.timeout());
+        try {
+            while (!call.awaitEnd(Collections.min(List.of(KEEP_ALIVE, deadline.left()))) && !deadline.isOver()) {
+                keepAlive.send();
+            }
+        } finally {
+            call.giveUp();
+            calls.failIfWaiting(call, () -> new IOException("The writer is busy, or cannot open its engine"));
+        }
+        return call.reply();
     }
 
     private byte[] apply(E engine, byte[] command) throws Exception {
-        byte[] result = handler.apply(engine, command.clone()); // a repeat needs the same bytes
+        // A repeat needs the same bytes, and the handler may reuse the array of its result.
+        byte[] result = Objects.requireNonNull(handler.apply(engine, command.clone()), "The handler has returned null");
         if (result.length > OneWriter.MAX_RESULT_BYTES) {
             throw new IOException("The result has " + result.length + " bytes, but the limit is "
                     + OneWriter.MAX_RESULT_BYTES + ": read large data from the views");
         }
-        return result;
-    }
-
-    private void giveUp(Call.Command<E> call) throws IOException {
-        if (calls.withdraw(call)) {
-            throw new NotAppliedException("The writer was busy");
-        }
-        throw unknown("The writer has not committed the command in time");
-    }
-
-    static OutcomeUnknownException unknown(String why) {
-        var lost = new IOException("Read the data to find out whether the write has taken effect");
-        return new OutcomeUnknownException(why, CompletableFuture.failedFuture(lost));
+        return result.clone();
     }
 }

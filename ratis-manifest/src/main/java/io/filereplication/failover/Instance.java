@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.filereplication.Attributes;
 import io.filereplication.ChangeRefusedException;
+import io.filereplication.CommandPort;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -48,6 +49,21 @@ record Instance(
 
     boolean isLeader() {
         return files.leadership().isLeader(name());
+    }
+
+    CommandPort port() {
+        return files.leadership().commands();
+    }
+
+    /** Makes this writer known to its node. Idempotent. */
+    void announce(CommandPort.Receiver receiver) {
+        files.leadership().addWriter(prefix);
+        port().addReceiver(name(), prefix, receiver);
+    }
+
+    void withdraw(CommandPort.Receiver receiver) {
+        port().removeReceiver(name(), prefix, receiver);
+        files.leadership().removeWriter(prefix);
     }
 
     @Nullable

@@ -2,11 +2,13 @@ package io.filereplication.failover;
 
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.ChangeRefusedException.Reason;
+import io.filereplication.CommandPort;
 import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FollowedViews;
 import io.filereplication.Internal;
+import io.filereplication.Leadership;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.Problem;
 import io.filereplication.StorageException;
@@ -62,9 +64,9 @@ import org.jspecify.annotations.Nullable;
  */
 public final class OneWriter<E> implements AutoCloseable {
     /** The largest command that {@link #submit} accepts. */
-    public static final int MAX_COMMAND_BYTES = 1_000_000;
+    public static final int MAX_COMMAND_BYTES = CommandPort.MAX_BYTES;
     /** The largest result that a {@link Handler} may return. */
-    public static final int MAX_RESULT_BYTES = 1_000_000;
+    public static final int MAX_RESULT_BYTES = CommandPort.MAX_BYTES;
 
     private static final Duration SUBMIT_TIMEOUT = Duration.ofSeconds(30);
 
@@ -138,7 +140,7 @@ public final class OneWriter<E> implements AutoCloseable {
     public interface Handler<E> {
         /**
          * Applies one command, by the rules of {@link Write#apply}. A command runs again if its checkpoint was
-         * discarded, so change nothing but the engine. The caller gets the first line of an exception's message.
+         * discarded, so change nothing but the engine. The caller gets the message of an exception, but no cause.
          *
          * @return the result for the caller. More than {@link #MAX_RESULT_BYTES} count as an exception, so the command
          *     then has no effect
@@ -276,7 +278,7 @@ public final class OneWriter<E> implements AutoCloseable {
         FollowedViews views = files.follow(instance.prefix(), directory);
         try {
             OneWriter<E> started = new OneWriter<>(instance, engine, handler, claim(instance), views, clock);
-            files.leadership().addWriter(instance.prefix());
+            instance.announce(started.commands);
             started.writer.start();
             started.watchdog.start();
             return started;
@@ -323,7 +325,9 @@ public final class OneWriter<E> implements AutoCloseable {
         var loop = new WriterLoop<>(instance, calls, watched, followed, streak, clock);
         writer = newThread("", loop::run, lock::close);
         watchdog = newThread(
-                "-watchdog", new Watchdog<>(instance, calls, watched, streak, writer, clock)::run, followed::close);
+                "-watchdog",
+                new Watchdog<>(instance, calls, commands, watched, streak, writer, clock)::run,
+                followed::close);
         views = new ReaderViews(followed, () -> isWritersThread() && watched.isInCallback());
     }
 
@@ -367,6 +371,12 @@ public final class OneWriter<E> implements AutoCloseable {
     @Internal
     public <R extends @Nullable Object> R writeAlone(Write<E, R> write) throws IOException, InterruptedException {
         return write(write, Sharing.ALONE);
+    }
+
+    /** See {@link Leadership#take}. */
+    @Internal
+    public Leadership.Hold takeLeadership() throws ChangeRefusedException, InterruptedException {
+        return instance.files().leadership().take(instance.name());
     }
 
     private <R extends @Nullable Object> R write(Write<E, R> write, Sharing sharing)

@@ -20,6 +20,7 @@ final class Watchdog<E> {
 
     private final Instance instance;
     private final CallQueue<E> calls;
+    private final Commands<E> commands;
     private final WatchedEngine<E> engine;
     private final FailureStreak streak;
     private final Thread writer;
@@ -28,12 +29,14 @@ final class Watchdog<E> {
     Watchdog(
             Instance instance,
             CallQueue<E> calls,
+            Commands<E> commands,
             WatchedEngine<E> engine,
             FailureStreak streak,
             Thread writer,
             Ticker clock) {
         this.instance = instance;
         this.calls = calls;
+        this.commands = commands;
         this.engine = engine;
         this.streak = streak;
         this.writer = writer;
@@ -44,7 +47,7 @@ final class Watchdog<E> {
     void run() {
         try {
             while (!awaitWriter()) {
-                instance.files().leadership().addWriter(instance.prefix());
+                instance.announce(commands);
                 boolean wasClosed = calls.isClosed();
                 Running hanging = engine.ifHanging(this::releaseCallers);
                 if (hanging != null && wasClosed) {
@@ -61,9 +64,9 @@ final class Watchdog<E> {
             }
         } finally {
             calls.close();
-            calls.fail(calls.waiting(), instance::closed);
+            calls.waiting().forEach(call -> calls.failIfWaiting(call, instance::closed));
             report(null);
-            instance.files().leadership().removeWriter(instance.prefix());
+            instance.withdraw(commands);
         }
     }
 

@@ -130,7 +130,11 @@ final class WriterLoop<E> {
         } catch (Throwable e) {
             // The calls that have not begun can wait for the next engine.
             calls.fail(calls.begun(), () -> notApplied(e));
-            recover(e);
+            if (callbacks.getFirst().isUnlimited()) {
+                endTenure(); // a failed migration would fail on the next leader too
+            } else {
+                recover(e);
+            }
         }
     }
 
@@ -187,8 +191,8 @@ final class WriterLoop<E> {
     private void addCheckpoint(Tenure<E> open, FileChange change, List<Call<E>> begun) throws Exception {
         try {
             open.addCheckpoint(change);
-        } catch (StorageException e) {
-            throw e;
+        } catch (StorageException | ChangeRefusedException e) {
+            throw e; // a failure of the node
         } catch (Throwable e) {
             if (begun.size() == 1) {
                 begun.getFirst().blame(notApplied(e));
@@ -260,7 +264,7 @@ final class WriterLoop<E> {
             calls.fail(changing, () -> e);
             throw e;
         } catch (InterruptedException | RuntimeException | Error e) {
-            calls.fail(changing, () -> Commands.unknown(Reasons.of(e)));
+            calls.fail(changing, () -> Call.unknown(Reasons.of(e)));
             throw e;
         }
         if (!changing.isEmpty()) {

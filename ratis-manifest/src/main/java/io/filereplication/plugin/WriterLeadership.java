@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.ChangeRefusedException;
+import io.filereplication.CommandPort;
 import io.filereplication.FilePath;
 import io.filereplication.Leadership;
 import io.filereplication.Problem;
@@ -15,12 +16,14 @@ final class WriterLeadership implements Leadership {
     private final GroupContext context;
     private final GroupLeadership leadership;
     private final Takeover takeover;
+    private final CommandPort commands;
     private final Map<FilePath, Problem> problems = new ConcurrentSkipListMap<>();
 
-    WriterLeadership(GroupContext context, GroupLeadership leadership, Takeover takeover) {
+    WriterLeadership(GroupContext context, GroupLeadership leadership, Takeover takeover, CommandPort commands) {
         this.context = context;
         this.leadership = leadership;
         this.takeover = takeover;
+        this.commands = commands;
     }
 
     @Override
@@ -51,6 +54,11 @@ final class WriterLeadership implements Leadership {
     @Override
     public void removeWriter(String prefix) {
         leadership.writers.remove(prefix);
+    }
+
+    @Override
+    public CommandPort commands() {
+        return commands;
     }
 
     Optional<Problem> problem() {

@@ -162,6 +162,11 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
             }
 
             @Override
+            public void end() {
+                DataStreamServing.end(stream);
+            }
+
+            @Override
             public long writeMark() {
                 return PendingWrites.mark(stream);
             }

@@ -85,7 +85,10 @@ class ObservedFiles extends InMemoryFileReplication {
                 type.getClassLoader(), new Class<?>[] {type}, (proxy, method, arguments) -> {
                     try {
                         Object result = method.invoke(real, arguments);
-                        return observer.returned(method.getName(), arguments, result == real ? proxy : result);
+                        return observer.returned(
+                                method.getName(),
+                                arguments,
+                                result == real && method.getReturnType().equals(type) ? proxy : result);
                     } catch (InvocationTargetException e) {
                         throw e.getCause();
                     }

@@ -252,7 +252,10 @@ final class FetchRun {
                 waiting.forBandwidth(incoming, head.peer, frame.length());
             }
             case ResponseMessage.AllRejected _, ResponseMessage.Wait _ -> {} // handled on arrival
-            case ResponseMessage.Held _, ResponseMessage.Offered _, ResponseMessage.Trailer _ -> {} // about no file
+            case ResponseMessage.Held _,
+                    ResponseMessage.Offered _,
+                    ResponseMessage.Replied _,
+                    ResponseMessage.Trailer _ -> {} // about no file
         }
     }
 

@@ -17,7 +17,9 @@ public enum Lane {
      * Replaces {@link #BULK} for a file beside several much larger ones. It then gets half of the link, however many
      * they are.
      */
-    OVERTAKING;
+    OVERTAKING,
+    /** The commands of a writer. They must not delay the files on which their commit depends. */
+    COMMANDS;
 
     /** On a slow link, more bytes would delay hold responses and the renewal of leases for many seconds. */
     private static final int SMALL_BYTES_OF_SLOW_LINK = 64 << 10;

@@ -18,6 +18,12 @@ public interface AnswerChannel {
      */
     void send(ByteBuffer message) throws IOException;
 
+    /**
+     * Ends a response that has continued after {@link FileServer#serve}. Does nothing if the channel has no such
+     * signal. Must not block.
+     */
+    default void end() {}
+
     /** Announces that the next message relays the newest chunk of a file that is still arriving. Must not block. */
     default void nextIsRelayed() {}
 

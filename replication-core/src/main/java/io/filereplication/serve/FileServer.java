@@ -1,5 +1,6 @@
 package io.filereplication.serve;
 
+import io.filereplication.CommandPort;
 import io.filereplication.FileEntry;
 import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
@@ -19,6 +20,7 @@ import io.filereplication.wire.Protocol;
 import io.filereplication.wire.ProvenRequest;
 import io.filereplication.wire.RefusalCode;
 import io.filereplication.wire.RequestedItem;
+import io.filereplication.wire.ResponseSealer;
 import io.filereplication.wire.ServerSessions;
 import io.filereplication.wire.ServerSessions.HelloResult;
 import io.filereplication.wire.Unproven;
@@ -53,6 +55,9 @@ import org.slf4j.LoggerFactory;
  * <p>Thread-safe.
  */
 public final class FileServer implements AutoCloseable {
+    /** The commands of other members that may wait for this group's writers. One member gets half of them. */
+    public static final int MAX_COMMANDS = 1_024;
+
     private static final Logger LOG = LoggerFactory.getLogger(FileServer.class);
 
     private final ServerSessions sessions;
@@ -68,8 +73,15 @@ public final class FileServer implements AutoCloseable {
     private final Scheduler scheduler;
     private final ServeCounters counters = new ServeCounters();
     private final Set<WatchedChannel> channels = ConcurrentHashMap.newKeySet();
+    private final Permits waitingCommands = new Permits(MAX_COMMANDS, MAX_COMMANDS / 2);
     private final NodeLog log;
     private final String name;
+
+    private record Writers(CommandPort.Receiver receiver, Scheduler waiters) {}
+
+    /** Null if this server takes no commands. */
+    private volatile @Nullable Writers writers;
+
     private volatile boolean paused;
     private volatile boolean isDrained;
     private volatile boolean closed;
@@ -154,7 +166,8 @@ public final class FileServer implements AutoCloseable {
      *
      * @param request read-only; must stay unchanged until this method returns
      * @return false if the sender must get no response at all, not even an end of the stream, because too many such
-     *     responses are being sent
+     *     responses are being sent. Also false for a command, whose response another thread sends and
+     *     {@linkplain AnswerChannel#end ends}
      * @throws IOException if the response could not be sent completely
      */
     public boolean serve(ByteBuffer request, AnswerChannel out) throws IOException {
@@ -173,6 +186,11 @@ public final class FileServer implements AutoCloseable {
     /** While {@code isConfirmed} is false, each denial says that the storage root may be the wrong one. */
     public void confirmRootBy(BooleanSupplier isConfirmed) {
         sender.isRootConfirmed = isConfirmed;
+    }
+
+    /** Each command waits for {@code receiver} on a worker of {@code waiters}, which has {@link #MAX_COMMANDS}. */
+    public void passCommandsTo(CommandPort.Receiver receiver, Scheduler waiters) {
+        writers = new Writers(receiver, waiters);
     }
 
     private boolean dispatch(ByteBuffer request, WatchedChannel out) throws IOException {
@@ -253,6 +271,10 @@ public final class FileServer implements AutoCloseable {
             if (kind == MessageKind.HOLD && holdHandler != null) {
                 return hold(request, holdHandler, out);
             }
+            Writers present = writers;
+            if (request.isCommand() && present != null) {
+                return accept(request, present, out);
+            }
             if (paused) {
                 return rejectAll(request, RefusalCode.BUSY, out);
             }
@@ -277,6 +299,43 @@ public final class FileServer implements AutoCloseable {
             }
         }
         return rejectAll(request, RefusalCode.BUSY, out);
+    }
+
+    /** The commit of a command needs the serving threads, so the command waits on another one. */
+    private boolean accept(ProvenRequest request, Writers present, WatchedChannel out)
+            throws IOException, WireException {
+        CommandPort.Command command = request.command();
+        Permits.Permit permit = waitingCommands.enter(request.client());
+        if (permit == null) {
+            return rejectAll(request, RefusalCode.BUSY, out);
+        }
+        ResponseSealer response = request.response();
+        present.waiters().execute(() -> {
+            try (permit) {
+                reply(command, present.receiver(), response, out);
+            } catch (IOException | InterruptedException e) {
+                LOG.debug("{}: the reply to a command was not sent", log, e);
+            } finally {
+                out.end();
+            }
+        });
+        return false;
+    }
+
+    private void reply(
+            CommandPort.@Nullable Command command,
+            CommandPort.Receiver receiver,
+            ResponseSealer response,
+            WatchedChannel out)
+            throws IOException, InterruptedException {
+        CommandPort.Reply reply = command == null
+                ? CommandPort.Reply.of(CommandPort.Outcome.APPLIED, "")
+                : receiver.receive(command, () -> {
+                    ByteBuffer wait = ByteBuffer.allocate(Protocol.MAX_RESPONSE_MESSAGE_BYTES);
+                    response.waiting(wait);
+                    sendWatched(wait.flip(), ServeConfig.STALL_TIMEOUT, out);
+                });
+        sendWatched(response.reply(reply), ServeConfig.STALL_TIMEOUT, out);
     }
 
     private boolean hold(ProvenRequest request, HoldHandler holds, WatchedChannel out)

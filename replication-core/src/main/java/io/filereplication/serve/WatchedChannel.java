@@ -72,6 +72,11 @@ final class WatchedChannel {
         }
     }
 
+    /** See {@link AnswerChannel#end}. */
+    void end() {
+        out.end();
+    }
+
     /** See {@link AnswerChannel#nextIsRelayed}. */
     void nextIsRelayed() {
         out.nextIsRelayed();

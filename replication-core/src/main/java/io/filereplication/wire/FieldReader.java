@@ -39,6 +39,10 @@ final class FieldReader {
         return taken;
     }
 
+    int remaining() {
+        return bytes.remaining();
+    }
+
     Sha256 sha256() throws WireException {
         return Sha256.read(need(Sha256.BYTES));
     }

@@ -25,7 +25,9 @@ public enum MessageKind {
     HELD(11, "server to client"),
     /** A snapshot list request: the server is to list the snapshots that it can send. */
     SNAPSHOTS(12, "client to server"),
-    OFFERED(13, "server to client");
+    OFFERED(13, "server to client"),
+    /** The response to a command, which is a {@link #REQUEST} without files. */
+    REPLY(14, "server to client");
 
     private static final MessageKind[] KINDS = values();
 

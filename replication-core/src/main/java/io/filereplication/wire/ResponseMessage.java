@@ -1,5 +1,6 @@
 package io.filereplication.wire;
 
+import io.filereplication.CommandPort;
 import io.filereplication.HoldAnswer;
 import io.filereplication.Sha256;
 import io.filereplication.SnapshotOffer;
@@ -39,6 +40,9 @@ public sealed interface ResponseMessage {
 
     /** The only message of the response to a snapshot list request. */
     record Offered(List<SnapshotOffer> snapshots) implements ResponseMessage {}
+
+    /** The last message of the response to a command. */
+    record Replied(CommandPort.Reply reply) implements ResponseMessage {}
 
     /** A keep-alive: the peer is still preparing the next message. */
     record Wait() implements ResponseMessage {}

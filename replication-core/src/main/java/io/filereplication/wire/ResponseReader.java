@@ -110,6 +110,10 @@ public final class ResponseReader {
                 request == MessageKind.SNAPSHOTS
                         ? SnapshotCodec.responseBytes(packet.peek(SnapshotCodec.RESPONSE_START_BYTES))
                         : 0;
+            case REPLY ->
+                count == Protocol.WHOLE_REQUEST
+                        ? CommandCodec.replyBytes(packet.peek(CommandCodec.REPLY_START_BYTES))
+                        : 0;
             case HELLO, HELLO_ANSWER, REQUEST, UNPROVEN, HOLD, SNAPSHOTS -> 0;
         };
     }
@@ -129,6 +133,10 @@ public final class ResponseReader {
             case OFFERED -> {
                 endWith(kind, place);
                 yield new ResponseMessage.Offered(SnapshotCodec.readOffers(fields));
+            }
+            case REPLY -> {
+                endWith(kind, place);
+                yield new ResponseMessage.Replied(CommandCodec.readReply(fields));
             }
             case HELLO, HELLO_ANSWER, REQUEST, UNPROVEN, HOLD, SNAPSHOTS ->
                 throw WireException.malformed("A message of the kind " + kind + " cannot be part of an answer");

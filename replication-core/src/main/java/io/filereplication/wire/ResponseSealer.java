@@ -1,5 +1,6 @@
 package io.filereplication.wire;
 
+import io.filereplication.CommandPort;
 import io.filereplication.HoldAnswer;
 import io.filereplication.Sha256;
 import io.filereplication.SnapshotOffer;
@@ -133,6 +134,15 @@ public final class ResponseSealer {
         int start = begin(target, MessageKind.OFFERED, Protocol.WHOLE_REQUEST);
         SnapshotCodec.write(snapshots, target);
         seal(target, MessageKind.OFFERED, start);
+        return target.flip();
+    }
+
+    /** Creates the last message of the response to a command. */
+    public ByteBuffer reply(CommandPort.Reply reply) {
+        ByteBuffer target = ByteBuffer.allocate(CommandCodec.replyBytes(reply.bytes().length));
+        int start = begin(target, MessageKind.REPLY, Protocol.WHOLE_REQUEST);
+        CommandCodec.write(reply, target);
+        seal(target, MessageKind.REPLY, start);
         return target.flip();
     }
 

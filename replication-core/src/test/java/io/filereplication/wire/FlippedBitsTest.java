@@ -5,6 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.Attributes;
+import io.filereplication.CommandPort.Command;
+import io.filereplication.CommandPort.Outcome;
+import io.filereplication.CommandPort.Reply;
 import io.filereplication.FilePath;
 import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
@@ -13,6 +16,7 @@ import io.filereplication.Sha256;
 import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
@@ -84,7 +88,19 @@ class FlippedBitsTest {
                 List.of(
                         new Delivery(Unproven.message(), handshake::complete),
                         response(MessageKind.REQUEST, 0, (sealer, out) -> out.put(Unproven.message())));
-            case REQUEST -> List.of(new Delivery(Wired.request(session), wired.server::open));
+            case REQUEST ->
+                List.of(
+                        new Delivery(Wired.request(session), wired.server::open),
+                        new Delivery(
+                                session.command(new Command("db/", new byte[3], false, Duration.ZERO))
+                                        .message(),
+                                wired.server::open));
+            case REPLY ->
+                List.of(new Delivery(
+                        Wired.sealer(1).reply(Reply.of(Outcome.NOT_APPLIED, "busy")),
+                        message -> new ResponseReader(
+                                        Wired.sealer(1).keys, 1, MessageKind.REQUEST, Protocol.WHOLE_REQUEST, List.of())
+                                .next(new PacketReader(List.of(message)))));
             case HOLD ->
                 List.of(new Delivery(session.hold(List.of(inlineFile())).message(), wired.server::open));
             case SNAPSHOTS -> List.of(new Delivery(session.snapshots(SNAPSHOT).message(), wired.server::open));
