@@ -21,6 +21,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import javax.sql.DataSource;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -50,6 +51,19 @@ public final class SqliteDatabase implements AutoCloseable {
     @FunctionalInterface
     public interface Work<R extends @Nullable Object> {
         R apply(Connection connection) throws SQLException;
+    }
+
+    /** Changes the schema, for example with Flyway; see {@link #migrate}. */
+    @FunctionalInterface
+    public interface Migration {
+        /**
+         * Runs on the writer's thread.
+         *
+         * @param source always returns the same connection, which is outside a transaction and does not enforce foreign
+         *     keys. Its {@code PRAGMA user_version} is the former version. The connection and its pragmas end with this
+         *     call, and an open transaction is then committed
+         */
+        void run(DataSource source) throws Exception;
     }
 
     /** The connection of the write that runs on this thread. */
@@ -216,6 +230,28 @@ public final class SqliteDatabase implements AutoCloseable {
             throw unchecked;
         }
         return (SQLException) Objects.requireNonNull(rollback.getCause());
+    }
+
+    /**
+     * Brings the schema to {@code version}. Call it on each instance at its start. It only reads if the database has
+     * this version or a later one in {@code PRAGMA user_version}.
+     *
+     * <p>Otherwise this instance takes the leadership when it has caught up, and when no other instance is migrating.
+     * It runs {@code migration} while all other writes wait, then {@code foreign_key_check}, and publishes the changes
+     * with the new version in one checkpoint. If the leadership leaves before that, the changes are discarded, and the
+     * call starts again.
+     *
+     * @param version at least 1
+     * @param timeout no attempt starts after this time, but a running one is never stopped
+     * @throws ChangeRefusedException if nothing has changed. The reason is
+     *     {@link ChangeRefusedException.Reason#INVALID} if {@code migration} or the check has failed, or if this
+     *     instance cannot lead: it is a listener, has a lower priority than another voter, has a full disk, or follows
+     *     in an application's own group
+     * @throws IOException after the timeout, with the reason of the last attempt
+     * @throws InterruptedException a migration that has begun may still take effect
+     */
+    public void migrate(int version, Duration timeout, Migration migration) throws IOException, InterruptedException {
+        new Migrator(this, writer, version, migration).run(timeout);
     }
 
     /** Runs {@code VACUUM}, which SQLite rejects inside a transaction. Waits and fails as {@link OneWriter#write}. */
