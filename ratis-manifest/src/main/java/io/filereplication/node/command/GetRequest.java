@@ -83,10 +83,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
     private void sendPage(List<FileEntry> page, Duration wait)
             throws IOException, StorageException, InterruptedException {
         conversation.entries(page);
-        ByteString wanted = ByteString.EMPTY;
-        while (wanted.isEmpty()) { // the command line of 2.0.0 sends empty ones while it compares files
-            wanted = conversation.nextSelection();
-        }
+        ByteString wanted = conversation.nextSelection();
         if (wanted.size() != page.size()) {
             throw new IllegalArgumentException(
                     "The command has selected from " + wanted.size() + " files, not " + page.size());

@@ -59,8 +59,6 @@ record RequestDispatcher(ReplicatedGroup group, String groupName, Path storageRo
                 case VERSIONS -> new RestoreRequests(group, conversation).versions(request.getVersions());
                 case LACKING -> new RestoreRequests(group, conversation).lacking(request.getLacking());
                 case WRITERS -> new RestoreRequests(group, conversation).writers(request.getWriters());
-                case RESTORE_BACKUP -> new ChangeRequest(group, conversation).execute(request.getRestoreBackup());
-                case COPY -> new ChangeRequest(group, conversation).execute(request.getCopy());
                 case INVENTORY ->
                     new CompareRequest(group, storageRoot, conversation).inventory(request.getInventory());
                 case HASH -> new CompareRequest(group, storageRoot, conversation).hash(request.getHash());
