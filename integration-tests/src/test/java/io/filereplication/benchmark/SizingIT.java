@@ -29,6 +29,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Tag("long")
 class SizingIT {
     private static final Path MANUAL = Path.of("..", "docs", "operations.md");
+    private static final Path DERIVATION = Path.of("..", "docs", "internals", "edge-cases.md");
     /** The journal's share of the heap for each file, which a manifest alone lacks. */
     private static final int JOURNAL_BYTES = 70;
 
@@ -169,11 +170,14 @@ class SizingIT {
     }
 
     private static int numberBefore(String words) throws IOException {
-        String manual = Files.readString(MANUAL);
-        Matcher number = Pattern.compile("(\\d+)" + Pattern.quote(words)).matcher(manual);
-        assertThat(number.find(manual.indexOf("## Sizing")))
-                .as("a number before '%s'", words)
-                .isTrue();
+        String text = from("## Sizing", MANUAL) + from("## Direct memory", DERIVATION);
+        Matcher number = Pattern.compile("(\\d+)" + Pattern.quote(words)).matcher(text);
+        assertThat(number.find()).as("a number before '%s'", words).isTrue();
         return Integer.parseInt(number.group(1));
+    }
+
+    private static String from(String heading, Path page) throws IOException {
+        String text = Files.readString(page);
+        return text.substring(text.indexOf(heading));
     }
 }

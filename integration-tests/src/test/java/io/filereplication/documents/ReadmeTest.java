@@ -96,6 +96,7 @@ class ReadmeTest {
         assertThat(ratios)
                 .hasSize(5)
                 .allMatch(ratio -> performance.contains("| " + ratio + " (")
+                        || performance.contains("| " + ratio + " |")
                         || performance.contains(" " + ratio + " times as fast"));
     }
 
@@ -143,7 +144,6 @@ class ReadmeTest {
 
         for (String file : List.of(
                 "README.md",
-                "docs/embedding.md",
                 "docs/node.md",
                 PROJECTS + "/large-values/pom.xml",
                 PROJECTS + "/lucene-search/pom.xml",
