@@ -41,6 +41,12 @@ public record HoldAnswer(State state, long round, long receivedBytes) {
         }
     }
 
+    /**
+     * Stands in place of the round in a response that promises nothing, and says that the member reads
+     * {@link FileToHold#expectedBytes}. The number is part of the protocol.
+     */
+    private static final long READS_EXPECTED_BYTES = 1;
+
     public static final HoldAnswer BUSY = new HoldAnswer(State.BUSY, 0, 0);
 
     public static final HoldAnswer NO_ROOM = new HoldAnswer(State.NO_ROOM, 0, 0);
@@ -63,13 +69,13 @@ public record HoldAnswer(State state, long round, long receivedBytes) {
         return new HoldAnswer(State.FETCHING, 0, receivedBytes);
     }
 
-    /** Accepts the offer of an upload. The round 1 says that the member reads {@link FileToHold#expectedBytes}. */
+    /** Accepts the offer of an upload. */
     public static HoldAnswer prefetching(long receivedBytes) {
-        return new HoldAnswer(State.FETCHING, 1, receivedBytes);
+        return new HoldAnswer(State.FETCHING, READS_EXPECTED_BYTES, receivedBytes);
     }
 
     /** Returns true for a response of {@link #prefetching}. */
     public boolean readsExpectedBytes() {
-        return state == State.FETCHING && round == 1;
+        return state == State.FETCHING && round == READS_EXPECTED_BYTES;
     }
 }

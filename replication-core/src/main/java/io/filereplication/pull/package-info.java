@@ -6,7 +6,7 @@
  * {@code PublishWorker} has the store rename them.
  *
  * <pre>
- *   any thread       Puller, HoldRequests, PinnedFiles           post events
+ *   any thread       Puller, HoldResponder, PinnedFiles          post events
  *   the Owner        Pulls (Pull, PullQueue), RemovalQueue,      change state, and never block
  *                    ScanSchedule, CatchUpScan, Readiness
  *   workers          PullWorker (PullAttempt),                   get a value, do I/O, post a value back

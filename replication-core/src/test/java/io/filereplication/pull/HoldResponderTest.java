@@ -22,7 +22,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** A node fetches a file before its registration and keeps the file until its promise ends. */
-class HoldRequestsTest {
+class HoldResponderTest {
     private static final byte[] SMALL = content("rows");
     private static final byte[] LARGE = new byte[3 << 20];
 

@@ -44,8 +44,8 @@ import org.slf4j.LoggerFactory;
  * <p>A hold counts for a put only if its hash began after the first request of that put. A put that arrives during the
  * hold of an equal put therefore needs one more hold, which it shares with the other late puts.
  */
-final class HoldRequests {
-    private static final Logger LOG = LoggerFactory.getLogger(HoldRequests.class);
+final class HoldResponder {
+    private static final Logger LOG = LoggerFactory.getLogger(HoldResponder.class);
     /**
      * The placeholder version of a file that is not registered yet. The store and the protocol identify every file by a
      * {@link FileEntry}, which needs a version.
@@ -156,7 +156,7 @@ final class HoldRequests {
         }
     }
 
-    HoldRequests(PullParts parts, Pulls pulls) {
+    HoldResponder(PullParts parts, Pulls pulls) {
         this.parts = parts;
         this.owner = parts.owner();
         this.pulls = pulls;
