@@ -30,8 +30,7 @@ import org.jspecify.annotations.Nullable;
  * requests. If a poll fails, or this node does not reach the index in time, the callers wait for a log entry instead,
  * with that entry's timeout and errors.
  *
- * <p>Ratis's read index is not used, because a deposed leader of Ratis 3.3.0 can serve it. A leader lease would need a
- * clock.
+ * <p>Ratis's read index is not used, because a deposed leader of Ratis can serve it. A leader lease would need a clock.
  *
  * <p>Thread-safe. Never blocks, and adds no work to the apply thread. No lock is held while a request is sent or a
  * future completes.

@@ -68,7 +68,7 @@ import org.slf4j.LoggerFactory;
  * later snapshot is taken. The server keeps serving files until it is upgraded. The manifest also stops before an entry
  * of another state machine, and does not open that machine's directory.
  *
- * <p><b>This class relies on the behaviour of Ratis 3.3.0:</b>
+ * <p><b>This class relies on the behaviour of Ratis:</b>
  *
  * <ul>
  *   <li>Only {@code pause} and {@code reinitialize} announce an installed snapshot. The snapshot replaces the whole
@@ -463,8 +463,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
      * fixed number of entries would not ensure that, because Ratis counts them from the end of the log. Ratis calls
      * again after the next entries until there is such an index.
      *
-     * <p>If an operator requested the snapshot, or the server stops, this method writes a new one. Ratis 3.3.0 does not
-     * call again; see {@link #requested}.
+     * <p>If an operator requested the snapshot, or the server stops, this method writes a new one. Ratis does not call
+     * again; see {@link #requested}.
      */
     @Override
     public long takeSnapshot() throws IOException {
@@ -642,8 +642,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Ratis 3.3.0 can keep a removed group in the heap, through streams that it has left open to a follower. So this
-     * object drops the manifest and all other parts of the group.
+     * Ratis can keep a removed group in the heap, through streams that it has left open to a follower. So this object
+     * drops the manifest and all other parts of the group.
      */
     @Override
     public void notifyGroupRemove() {

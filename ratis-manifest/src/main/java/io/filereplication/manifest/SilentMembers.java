@@ -14,9 +14,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Purges a log past the members that have stopped replying. By default, the leader and the followers of Ratis 3.3.0
- * keep each entry until all members have committed it. The alternative, {@code purge.upto.snapshot.index}, would also
- * apply to the application's groups, whose state machines may be unable to install a snapshot.
+ * Purges a log past the members that have stopped replying. By default, the leader and the followers of Ratis keep each
+ * entry until all members have committed it. The alternative, {@code purge.upto.snapshot.index}, would also apply to
+ * the application's groups, whose state machines may be unable to install a snapshot.
  */
 final class SilentMembers {
     private static final Logger LOG = LoggerFactory.getLogger(SilentMembers.class);

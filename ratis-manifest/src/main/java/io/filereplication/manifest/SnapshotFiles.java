@@ -137,8 +137,8 @@ final class SnapshotFiles implements StateMachineStorage {
     }
 
     /**
-     * Makes a received snapshot durable. Ratis 3.3.0 does not fsync the received files. Ratis then renames them into
-     * place and immediately deletes the log before the snapshot, so a power failure could destroy both.
+     * Makes a received snapshot durable. Ratis does not fsync the received files. Ratis then renames them into place
+     * and immediately deletes the log before the snapshot, so a power failure could destroy both.
      */
     void syncReceived() throws IOException {
         Path arriving = received;
@@ -343,7 +343,7 @@ final class SnapshotFiles implements StateMachineStorage {
     public void format() {}
 
     /**
-     * Ratis 3.3.0 sends a file's name relative to this directory, but only if both paths are absolute. With a relative
+     * Ratis sends a file's name relative to this directory, but only if both paths are absolute. With a relative
      * storage directory, it would send a name that the follower rejects.
      */
     @Override

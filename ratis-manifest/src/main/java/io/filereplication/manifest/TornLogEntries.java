@@ -29,8 +29,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Truncates the torn log entries that were being written during a power failure. Without this, Ratis 3.3.0 treats them
- * as corrupt and does not start.
+ * Truncates the torn log entries that were being written during a power failure. Without this, Ratis treats them as
+ * corrupt and does not start.
  *
  * <p>Ratis preallocates the segment with zeros, and an interrupted write leaves entire sectors of these zeros. This
  * node has not acknowledged such an entry or a later one, so they can be removed. An entry that is corrupt in another

@@ -37,8 +37,8 @@ import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Rejects Raft RPCs from other members unless {@link Participation} accepts them. Ratis 3.3.0 has no place for the
- * sender's history in its messages.
+ * Rejects Raft RPCs from other members unless {@link Participation} accepts them. Ratis has no place for the sender's
+ * history in its messages.
  *
  * <p>Also rejects messages that are addressed to another node id. A node that lost its disk comes back at the same
  * address under a new id. Ratis would mistake its acknowledgements for those of the old member, and count one disk

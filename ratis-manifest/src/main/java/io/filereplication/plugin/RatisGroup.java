@@ -363,7 +363,7 @@ final class RatisGroup implements MemberChange.Group {
                             .setListenersInNewConf(next.listeners())
                             .build());
         } catch (IOException e) {
-            // If a follower's reply is lost, Ratis 3.3.0 learns the follower's position only from the reply to the next
+            // If a follower's reply is lost, Ratis learns the follower's position only from the reply to the next
             // entry. In an idle group, a change of members would wait forever.
             var _ = writer.awaitCurrent();
             if (e instanceof ReconfigurationInProgressException

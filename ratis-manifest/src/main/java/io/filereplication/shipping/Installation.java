@@ -46,7 +46,7 @@ import org.slf4j.LoggerFactory;
  * state machine is initialized and can name them.
  *
  * <p>If the process ends in between, the next start goes on from there. It also deletes what is left of the old log,
- * because Ratis 3.3.0 could not append to that (RATIS-2507).
+ * because Ratis could not append to that (RATIS-2507).
  *
  * <p>Used by one thread at a time, while a group starts or while Ratis installs a snapshot, except
  * {@link #deleteDiscarded}.

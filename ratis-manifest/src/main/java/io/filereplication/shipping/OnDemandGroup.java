@@ -48,7 +48,7 @@ import org.slf4j.LoggerFactory;
  *       entries.
  *   <li>The application installs the checkpoint, on a worker.
  *   <li>The leader's next notification collects the result. If none comes, this class sends one in the leader's name,
- *       because Ratis 3.3.0 would wait for ever for a new leader that has a longer log.
+ *       because Ratis would wait for ever for a new leader that has a longer log.
  * </ol>
  *
  * <p>The leader learns nothing before the last step, so an installation that fails or is interrupted in the second step

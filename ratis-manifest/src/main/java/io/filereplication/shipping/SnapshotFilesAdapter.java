@@ -25,8 +25,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The state of an application whose snapshots are files. Makes its state machine load an installed snapshot, and checks
- * that it has. Supplies two steps that Ratis 3.3.0 demands and its own examples lack: the state {@code PAUSED}, and a
- * new search for the snapshot that {@link SimpleStateMachineStorage} caches.
+ * that it has. Supplies two steps that Ratis demands and its own examples lack: the state {@code PAUSED}, and a new
+ * search for the snapshot that {@link SimpleStateMachineStorage} caches.
  *
  * <p>Thread-safe.
  */

@@ -27,7 +27,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Replies to a leader's notifications to install a snapshot, until one is downloaded. Only then does Ratis see the
  * notification, and installs the snapshot at once. So a change of the leader during the download finds nothing in Ratis
- * that could get stuck: Ratis 3.3.0 waits forever for an installation that a former leader has begun.
+ * that could get stuck: Ratis waits forever for an installation that a former leader has begun.
  *
  * <p>Replies are sent after a short pause, because the leader repeats its notification at once. No thread of Ratis
  * waits meanwhile.

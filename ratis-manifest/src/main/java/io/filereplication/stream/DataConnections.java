@@ -40,8 +40,8 @@ import org.jspecify.annotations.Nullable;
  */
 public final class DataConnections implements AutoCloseable {
     /**
-     * Ratis 3.3.0 reconnects in the background on event loops that all connections of the JVM share, and waits there
-     * for a connect on another loop. That wait can deadlock these loops. With background reconnects disabled, the next
+     * Ratis reconnects in the background on event loops that all connections of the JVM share, and waits there for a
+     * connect on another loop. That wait can deadlock these loops. With background reconnects disabled, the next
      * request reconnects, on the connection's own thread.
      */
     private static final String NO_RECONNECTS = "ExponentialBackoffRetry,1s,1s,0";

@@ -22,9 +22,9 @@ import org.apache.ratis.thirdparty.io.netty.handler.ssl.ReferenceCountedOpenSslE
 import org.apache.ratis.thirdparty.io.netty.internal.tcnative.SSL;
 
 /**
- * Sets two things on a TLS engine for which Ratis 3.3.0 has no setting. A server requires a key of the client, which
- * Ratis never does at the data stream port. And neither side resumes a session, because a resumed session skips the
- * check of the peer's key.
+ * Sets two things on a TLS engine for which Ratis has no setting. A server requires a key of the client, which Ratis
+ * never does at the data stream port. And neither side resumes a session, because a resumed session skips the check of
+ * the peer's key.
  *
  * <p>BoringSSL takes the settings during the handshake. Java's engine must know them before the handshake, so it comes
  * from a provider of our own, which only passes on the engines of Java's default provider.
