@@ -350,6 +350,7 @@ final class Puts {
         }
 
         /** Waits for a running {@link #syncBytes}, which records the kept file only after it has renamed it. */
+        @SuppressWarnings("LockNotBeforeTry") // nothing runs under the lock
         void awaitRecord() {
             lock.lock();
             lock.unlock();
