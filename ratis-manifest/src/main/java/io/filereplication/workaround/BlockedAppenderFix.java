@@ -11,9 +11,9 @@ import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Keeps a leader's heartbeats going while a slow link carries its entries. In Ratis 3.3.0, one thread sends both, and
- * waits without a limit until the stream of entries has room. A large entry on a slow link therefore causes an
- * election, and then another one with each attempt.
+ * Keeps a leader's heartbeats going while a slow link carries its entries. In Ratis, one thread sends both, and waits
+ * without a limit until the stream of entries has room. A large entry on a slow link therefore causes an election, and
+ * then another one with each attempt.
  *
  * <p>The fix drops a request for which the stream has no room before a heartbeat is due. Ratis repeats it like any lost
  * request.

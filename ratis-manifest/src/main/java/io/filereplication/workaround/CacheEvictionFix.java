@@ -11,7 +11,7 @@ import org.apache.ratis.util.AwaitToRun;
 import org.apache.ratis.util.LifeCycle;
 
 /**
- * Ratis 3.3.0 holds the lock of a log while it waits for the log's eviction thread, which may wait for that lock
+ * Ratis holds the lock of a log while it waits for the log's eviction thread, which may wait for that lock
  * (RATIS-2719).
  */
 public final class CacheEvictionFix {

@@ -11,8 +11,8 @@ import org.apache.ratis.thirdparty.io.netty.channel.ChannelInboundHandlerAdapter
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelPipeline;
 
 /**
- * Shows the bytes that a data stream client receives. Ratis 3.3.0 reports only complete messages, and its timeout of a
- * stream ignores the bytes in between.
+ * Shows the bytes that a data stream client receives. Ratis reports only complete messages, and its timeout of a stream
+ * ignores the bytes in between.
  */
 public final class ClientBytes {
     private ClientBytes() {}

@@ -9,8 +9,8 @@ import org.apache.ratis.util.JavaUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Gives access to the gRPC channel of a client. In Ratis 3.3.0, the asynchronous requests of a client share one stream,
- * so the error of one group would also fail the requests of the others.
+ * Gives access to the gRPC channel of a client. In Ratis, the asynchronous requests of a client share one stream, so
+ * the error of one group would also fail the requests of the others.
  */
 public final class ClientChannel {
     /** The two services share a channel if they have the same address. */

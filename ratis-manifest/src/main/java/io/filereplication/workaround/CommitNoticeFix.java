@@ -15,9 +15,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Makes a leader tell its followers of a commit at once, if {@code log-metadata.enabled} is false.
  *
- * <p>In Ratis 3.3.0, the metadata entry is the only prompt notice of a commit. Without it, a follower's puts, reads and
- * pulls wait for the next heartbeat. A follower accepts a commit only for entries on its disk, so the notice is
- * repeated for a slow one. Thread-safe.
+ * <p>In Ratis, the metadata entry is the only prompt notice of a commit. Without it, a follower's puts, reads and pulls
+ * wait for the next heartbeat. A follower accepts a commit only for entries on its disk, so the notice is repeated for
+ * a slow one. Thread-safe.
  */
 public final class CommitNoticeFix {
     /** After the longest pause, a follower is left to the periodic heartbeats. */

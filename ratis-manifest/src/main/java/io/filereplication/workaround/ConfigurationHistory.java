@@ -7,8 +7,8 @@ import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 
 /**
- * Reads the earlier configurations of a group. Ratis 3.3.0 reports them only to the group's state machine, and a poll
- * misses those that last a few milliseconds.
+ * Reads the earlier configurations of a group. Ratis reports them only to the group's state machine, and a poll misses
+ * those that last a few milliseconds.
  */
 public final class ConfigurationHistory {
     private ConfigurationHistory() {}

@@ -14,7 +14,7 @@ import org.apache.ratis.thirdparty.io.netty.handler.logging.LoggingHandler;
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslHandler;
 
 /**
- * Corrects how Ratis 3.3.0 accepts the connections of its data port.
+ * Corrects how Ratis accepts the connections of its data port.
  *
  * <ul>
  *   <li>Ratis never asks for a client's certificate there, even if the port's {@code TlsConf} is mutual.

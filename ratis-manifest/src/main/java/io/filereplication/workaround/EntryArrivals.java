@@ -18,9 +18,9 @@ import org.apache.ratis.thirdparty.io.grpc.ServerStreamTracer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Counts the bytes of large log entries and of snapshots while they arrive at this server. Ratis 3.3.0 sees only
- * complete requests, so a leader cannot tell a slow connection from a dead one. gRPC reports the bytes in frames of up
- * to 16 KiB.
+ * Counts the bytes of large log entries and of snapshots while they arrive at this server. Ratis sees only complete
+ * requests, so a leader cannot tell a slow connection from a dead one. gRPC reports the bytes in frames of up to 16
+ * KiB.
  *
  * <p>Thread-safe. Never blocks.
  */

@@ -13,7 +13,7 @@ import org.apache.ratis.thirdparty.io.grpc.Status;
 
 /**
  * Delays the error of a follower that cannot install a snapshot, for example because its disk is full. A leader of
- * Ratis 3.3.0 repeats the transfer at once, and the stack traces of the failures can fill the disk of the host's logs.
+ * Ratis repeats the transfer at once, and the stack traces of the failures can fill the disk of the host's logs.
  */
 public final class FailedSnapshotFix implements ServerInterceptor {
     private static final String METHOD =

@@ -8,8 +8,8 @@ import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 
 /**
- * Reads the peers of the {@code RaftGroup} that the application has passed to its server. Ratis 3.3.0 replaces them by
- * the stored configuration before it calls the state machine, and keeps them only in a private field.
+ * Reads the peers of the {@code RaftGroup} that the application has passed to its server. Ratis replaces them by the
+ * stored configuration before it calls the state machine, and keeps them only in a private field.
  */
 public final class InitialPeers {
     private InitialPeers() {}

@@ -31,7 +31,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Repeats failed writes of {@code raft-meta}, the file with the term and the vote, in all groups of a server. After
- * such a failure, Ratis 3.3.0 has the new term only in its memory, and may have emptied the file. A candidate ends its
+ * such a failure, Ratis has the new term only in its memory, and may have emptied the file. A candidate ends its
  * election, and never begins another.
  *
  * <p>The repair is safe for Raft:

@@ -11,8 +11,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Makes a gRPC server use Java's TLS if the native library cannot be loaded, as from a temporary directory with
- * {@code noexec}. Ratis 3.3.0 then fails with an {@link UnsatisfiedLinkError}. Its clients and its data stream fall
- * back by themselves.
+ * {@code noexec}. Ratis then fails with an {@link UnsatisfiedLinkError}. Its clients and its data stream fall back by
+ * themselves.
  */
 public final class NativeTlsFallback {
     private NativeTlsFallback() {}

@@ -7,7 +7,7 @@ import org.apache.ratis.server.RaftServer;
 /**
  * Lets a leader accept writes again after a transfer of the leadership has failed.
  *
- * <p>If the transfer fails within its call, Ratis 3.3.0 replies, but leaves the request pending, without a timeout. The
+ * <p>If the transfer fails within its call, Ratis replies, but leaves the request pending, without a timeout. The
  * leader then rejects every write until another is elected. Each other end of a transfer removes the request before it
  * replies.
  */

@@ -10,8 +10,8 @@ import org.apache.ratis.thirdparty.io.netty.channel.ChannelHandlerContext;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelOutboundBuffer;
 
 /**
- * Observes the writes of a response. Ratis 3.3.0 shows no progress within a write, and after an interrupt it returns
- * while Netty still reads the buffer.
+ * Observes the writes of a response. Ratis shows no progress within a write, and after an interrupt it returns while
+ * Netty still reads the buffer.
  */
 public final class PendingWrites {
     private PendingWrites() {}

@@ -4,9 +4,9 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.raftlog.RaftLogIndex;
 
 /**
- * Ratis 3.3.0 skips a purge that is fewer than {@code raft.server.log.purge.gap} entries after the last one, and has
- * one gap for all groups of a server. The index of the last purge has no other use, so the fix moves it back. Ratis
- * still decides up to which entry it purges.
+ * Ratis skips a purge that is fewer than {@code raft.server.log.purge.gap} entries after the last one, and has one gap
+ * for all groups of a server. The index of the last purge has no other use, so the fix moves it back. Ratis still
+ * decides up to which entry it purges.
  */
 public final class PurgeGapFix {
     private PurgeGapFix() {}

@@ -4,7 +4,7 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.raftlog.RaftLog;
 
 /**
- * Gives a file group small log segments. Ratis 3.3.0 purges only closed segments, and has one size for all groups of a
+ * Gives a file group small log segments. Ratis purges only closed segments, and has one size for all groups of a
  * server. With its default, the open segment alone holds half a million small entries, which fill 200 MB of heap.
  */
 public final class SegmentSizeFix {

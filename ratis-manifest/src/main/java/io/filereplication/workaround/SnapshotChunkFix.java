@@ -10,8 +10,8 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 
 /**
- * Ratis 3.3.0 does not check that a chunk of a snapshot fits into a gRPC message, so its transfer fails for ever once a
- * file is large enough. No state machine sees the size of the chunks.
+ * Ratis does not check that a chunk of a snapshot fits into a gRPC message, so its transfer fails for ever once a file
+ * is large enough. No state machine sees the size of the chunks.
  */
 public final class SnapshotChunkFix {
     /** Space for the rest of the request, which has the file's name and the group's configuration. */

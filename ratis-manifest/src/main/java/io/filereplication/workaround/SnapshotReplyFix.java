@@ -2,9 +2,7 @@ package io.filereplication.workaround;
 
 import org.apache.ratis.server.RaftServer;
 
-/**
- * Ratis 3.3.0 uses the result of {@code takeSnapshot} both as the reply to an operator and as the limit of the purge.
- */
+/** Ratis uses the result of {@code takeSnapshot} both as the reply to an operator and as the limit of the purge. */
 public final class SnapshotReplyFix {
     private SnapshotReplyFix() {}
 

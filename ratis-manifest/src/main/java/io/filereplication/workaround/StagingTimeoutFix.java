@@ -11,7 +11,7 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 /**
  * Detects a change of members whose new node has fallen silent, so that the caller can make the leader step down.
  *
- * <p>A leader of Ratis 3.3.0 checks its staging timeout only if the new node replies, or if nothing is committed for an
+ * <p>A leader of Ratis checks its staging timeout only if the new node replies, or if nothing is committed for an
  * election timeout. So a busy group waits for a dead node for ever, and rejects every other change. The change exists
  * only in the leader's memory until the node has caught up, and ends with the leader's term.
  */

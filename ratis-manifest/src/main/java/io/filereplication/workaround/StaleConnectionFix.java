@@ -35,10 +35,10 @@ import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Replaces a server's connection to a peer if it delivers nothing. Ratis 3.3.0 keeps that connection whatever times out
- * on it. TCP and gRPC double their pauses during a partition, up to two minutes, so votes and log entries would wait
- * about as long again after the repair. If a firewall has forgotten the connection, they wait even longer, while
- * heartbeats pass on a connection of their own.
+ * Replaces a server's connection to a peer if it delivers nothing. Ratis keeps that connection whatever times out on
+ * it. TCP and gRPC double their pauses during a partition, up to two minutes, so votes and log entries would wait about
+ * as long again after the repair. If a firewall has forgotten the connection, they wait even longer, while heartbeats
+ * pass on a connection of their own.
  *
  * <p>A channel also keeps the address that it has once resolved. A new leader would dial a pod's former address, which
  * drops packets, and lose its quorum meanwhile. So each channel is {@linkplain #redirect redirected} as soon as the

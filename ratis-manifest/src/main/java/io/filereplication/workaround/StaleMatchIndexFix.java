@@ -16,7 +16,7 @@ import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lets a follower catch up whose log is shorter than the leader's match index for it. In Ratis 3.3.0, each
+ * Lets a follower catch up whose log is shorter than the leader's match index for it. In Ratis, each
  * {@code INCONSISTENCY} reply to a heartbeat resets the next index to that stale match index, and so undoes the reply
  * to an append, possibly for ever. These errors also make the leader pause for seconds.
  *

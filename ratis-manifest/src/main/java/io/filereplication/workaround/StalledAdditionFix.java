@@ -20,8 +20,8 @@ import org.apache.ratis.server.leader.LeaderState.StepDownReason;
 import org.apache.ratis.server.leader.LogAppender;
 
 /**
- * Ends the addition of a node that replies, but does not catch up. A leader of Ratis 3.3.0 counts each reply as
- * progress, so it waits for such a node for ever, and rejects every other change.
+ * Ends the addition of a node that replies, but does not catch up. A leader of Ratis counts each reply as progress, so
+ * it waits for such a node for ever, and rejects every other change.
  *
  * <ul>
  *   <li>If the node rejects the leader for its own higher term, the leader steps down into that term, as it would for a

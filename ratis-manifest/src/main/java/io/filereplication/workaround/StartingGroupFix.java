@@ -11,9 +11,9 @@ import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Works around a race of Ratis 3.3.0 that fails the addition of a group to a running server. A leader's request to
- * install a snapshot makes a starting group a follower, and the start then throws. The group's directory stays locked,
- * so each further attempt fails too.
+ * Works around a race of Ratis that fails the addition of a group to a running server. A leader's request to install a
+ * snapshot makes a starting group a follower, and the start then throws. The group's directory stays locked, so each
+ * further attempt fails too.
  *
  * <p>The fix rejects such requests until the group has started, as Ratis does for log entries. It also rejects those
  * for a missing group, which could be added before Ratis sees the request.

@@ -7,8 +7,8 @@ import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.util.LifeCycle;
 
 /**
- * Lets a server vote that is being added or removed. Ratis 3.3.0 keeps such a server in the state {@code STARTING}
- * until a leader sends entries, and rejects vote requests in that state. An election that needs this vote never ends.
+ * Lets a server vote that is being added or removed. Ratis keeps such a server in the state {@code STARTING} until a
+ * leader sends entries, and rejects vote requests in that state. An election that needs this vote never ends.
  *
  * <p>Ratis closes the group of a candidate that is not a voter, so such a server's own elections stay paused.
  */

@@ -5,8 +5,8 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.LifeCycle;
 
 /**
- * Ratis 3.3.0 closes nothing of a server in the state NEW. But building a server binds the data port and starts a
- * thread, and a start that fails with an {@link IOException} returns to NEW while the groups keep running.
+ * Ratis closes nothing of a server in the state NEW. But building a server binds the data port and starts a thread, and
+ * a start that fails with an {@link IOException} returns to NEW while the groups keep running.
  */
 public final class UnstartedServerFix {
     private UnstartedServerFix() {}
