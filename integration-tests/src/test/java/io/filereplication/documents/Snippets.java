@@ -29,6 +29,7 @@ final class Snippets {
     private static final String IMPORTS = """
             import io.filereplication.*;
             import io.filereplication.client.InMemoryFileReplication;
+            import io.filereplication.failover.sqlite.*;
             import io.filereplication.manifest.*;
             import io.filereplication.plugin.*;
             import io.filereplication.wire.ClusterSecrets;
@@ -74,6 +75,7 @@ final class Snippets {
             StateMachine stateMachine;
             FileReplicationNode node;
             FileReplication files;
+            SqliteDatabase db;
             FileReplicationPlugin plugin;
             FileReplicationServer server;
             RaftServer raftServer;

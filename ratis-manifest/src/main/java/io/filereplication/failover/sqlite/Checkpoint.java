@@ -57,8 +57,8 @@ record Checkpoint(Path directory, List<String> names, Verifier verifier) {
             return 0;
         }
         if (!NAME.matcher(name).matches()) {
-            throw new IOException("The file " + name + " is not part of a SqliteDatabase:"
-                    + " move it out of the database's directory, or give the database another name");
+            throw new IOException("The file " + name + " belongs to no SqliteDatabase,"
+                    + " whose directory has only its base and its logs: move the file, or choose another directory");
         }
         return Long.parseLong(name, 0, 12, 10);
     }

@@ -52,6 +52,7 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
     /** Tells how a statement has ended the last transaction. */
     private Outcome outcome = Outcome.OPEN;
 
+    /** True if a callback may have changed the connection in a way that {@link #STATE} does not show. */
     private boolean isSpoiled;
 
     /** Takes over {@code connection}, even if it fails. */
@@ -122,7 +123,11 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
 
     @Override
     public void close() throws SQLException {
-        connection.close();
+        try {
+            connection.close();
+        } catch (SQLException _) {
+            connection.close(); // the driver fails once if it has prepared a text without a statement
+        }
     }
 
     private enum Outcome {
@@ -135,7 +140,7 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
     private final class Loan implements AutoCloseable {
         final Connection guarded = (Connection) guard(Connection.class, connection);
 
-        private final Set<Object> unclosed = Collections.newSetFromMap(new IdentityHashMap<>());
+        private final Set<Statement> unclosed = Collections.newSetFromMap(new IdentityHashMap<>());
         private volatile boolean isClosed;
         private @Nullable SQLException fault;
 
@@ -155,7 +160,9 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
         private synchronized @Nullable Object call(Object target, Method method, Object[] arguments) throws Throwable {
             String name = method.getName();
             if (name.equals("close")) {
-                unclosed.remove(target);
+                if (target instanceof Statement statement) {
+                    unclosed.remove(statement);
+                }
                 return isClosed || target instanceof Connection ? null : invoke(target, method, arguments);
             }
             if (name.equals("isClosed") && isClosed) {
@@ -169,7 +176,9 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
             if (name.equals("commit") || name.equals("setAutoCommit") || isRollbackOfAll) {
                 throw new SQLException("Do not call " + name + ". " + ADVICE);
             }
-            isSpoiled |= name.equals("unwrap");
+            // The driver lets a closed statement run again.
+            boolean isReopened = name.startsWith("execute") && ((Statement) target).isClosed();
+            isSpoiled |= isReopened || name.equals("unwrap");
             return guardResult(target, method.getReturnType(), invoke(target, method, arguments));
         }
 
@@ -178,6 +187,7 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
                 return method.invoke(target, arguments);
             } catch (InvocationTargetException e) {
                 noteFault(e.getCause()); // the callback may wrap or ignore it
+                isSpoiled |= !(e.getCause() instanceof SQLiteException); // the driver may not have cleaned up
                 throw e.getCause();
             }
         }
@@ -189,10 +199,10 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
             if (result == null || !GUARDED.contains(type)) {
                 return result;
             }
-            // A statement closes its own results.
-            if (source instanceof Connection || source instanceof DatabaseMetaData) {
-                unclosed.add(result);
+            if (source instanceof Connection && result instanceof Statement statement) {
+                unclosed.add(statement);
             }
+            isSpoiled |= source instanceof DatabaseMetaData; // only the driver knows the statement of this result
             return guard(type, result);
         }
 
@@ -229,12 +239,8 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
         @Override
         public synchronized void close() throws SQLException {
             isClosed = true;
-            for (Object each : unclosed) {
-                if (each instanceof Statement statement) {
-                    statement.close();
-                } else if (each instanceof ResultSet result) {
-                    result.close();
-                }
+            for (Statement statement : unclosed) {
+                statement.close();
             }
         }
     }

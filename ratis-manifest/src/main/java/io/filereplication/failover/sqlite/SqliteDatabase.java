@@ -120,6 +120,7 @@ public final class SqliteDatabase implements AutoCloseable {
                 ? OneWriter.start(files, prefix, token, own, engine, Statements::handle)
                 : OneWriter.start(files, prefix, token, address, own, engine, Statements::handle);
         try {
+            engine.deleteLeftovers();
             readers.deleteLeftovers();
             Trees.delete(imports);
         } catch (IOException e) {

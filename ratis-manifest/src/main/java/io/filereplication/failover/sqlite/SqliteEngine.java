@@ -31,8 +31,15 @@ final class SqliteEngine implements OneWriter.Engine<SqliteEngine.Live> {
         this.verifier = verifier;
     }
 
+    /** Deletes the database of an earlier process. The directory must be locked. Any thread may call this. */
+    synchronized void deleteLeftovers() throws IOException {
+        if (copy.last == null) {
+            copy.delete();
+        }
+    }
+
     @Override
-    public Live open(Path directory) throws IOException, SQLException {
+    public synchronized Live open(Path directory) throws IOException, SQLException {
         Checkpoint checkpoint = Checkpoint.in(directory, verifier);
         readers.copyTo(copy);
         copy.advance(checkpoint);

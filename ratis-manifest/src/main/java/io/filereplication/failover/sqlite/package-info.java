@@ -5,7 +5,7 @@
  * {@code Statements} carries transactions to the writer, and {@code Import} prepares a restore.
  *
  * <p><b>Invariant:</b> each checkpoint has exactly the transactions that were committed before it, and no callback
- * leaves anything on a connection that a later one could notice.
+ * leaves a statement, a setting or a temporary table to a later one.
  */
 @org.jspecify.annotations.NullMarked
 package io.filereplication.failover.sqlite;
