@@ -44,7 +44,7 @@ public final class SqliteDatabase implements AutoCloseable {
     /**
      * A transaction in plain JDBC. It commits when the callback returns, and is rolled back if it throws, so
      * {@code commit}, {@code rollback()} and {@code setAutoCommit} fail. Savepoints work. The connection, its
-     * statements and results, its pragmas and its temporary tables all end with the callback.
+     * statements and its results end with the callback, and so do temporary tables and the pragmas that affect results.
      *
      * @param <R> the result
      */
