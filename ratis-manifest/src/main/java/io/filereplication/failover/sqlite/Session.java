@@ -144,6 +144,7 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
         private volatile boolean isClosed;
         private @Nullable SQLException fault;
 
+        @SuppressWarnings("ReferenceEquality")
         private Object guard(Class<?> type, Object target) {
             return Proxy.newProxyInstance(
                     Session.class.getClassLoader(),

@@ -29,8 +29,10 @@ public record Sql(String text, List<@Nullable Object> parameters) {
     }
 
     private static @Nullable Object storable(@Nullable Object value) {
+        if (value == null) {
+            return null;
+        }
         return switch (value) {
-            case null -> null;
             case Long _, Integer _, Short _, Byte _ -> Long.valueOf(((Number) value).longValue());
             case Double _, Float _ -> Double.valueOf(((Number) value).doubleValue());
             case Boolean flag -> Long.valueOf(flag ? 1 : 0);
