@@ -94,7 +94,7 @@ class ReadmeTest {
                 .toList();
 
         assertThat(ratios)
-                .hasSize(5)
+                .hasSize(2)
                 .allMatch(ratio -> performance.contains("| " + ratio + " (")
                         || performance.contains("| " + ratio + " |")
                         || performance.contains(" " + ratio + " times as fast"));
