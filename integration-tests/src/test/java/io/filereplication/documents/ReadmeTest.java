@@ -54,7 +54,7 @@ class ReadmeTest {
         for (Path document : Documents.all()) {
             blocks.addAll(Documents.blocks(document, "java"));
         }
-        // These need RocksDB, so the example compiles them: see theCodeOfOneWriterIsThatOfTheExample.
+        // These are parts of compiled classes: see theCodeOfOneWriterIsThatOfTheExample.
         blocks.removeIf(block -> block.document().endsWith("docs/one-writer.md"));
 
         assertThat(blocks).hasSizeGreaterThanOrEqualTo(2);
@@ -71,11 +71,13 @@ class ReadmeTest {
                         .text());
     }
 
-    /** {@code .ci/example} runs that example, whose demo freezes and kills its writers. */
+    /** {@code .ci/example} runs the RocksDB example, and {@code EngineContract} runs both engines. */
     @Test
     void theCodeOfOneWriterIsThatOfTheExample() throws Exception {
         String sources = PROJECTS + "/rocksdb-failover/src/main/java/example/failover/";
-        String example = (Documents.read(sources + "RocksEngine.java") + Documents.read(sources + "Server.java"))
+        String example = (Documents.read(sources + "RocksEngine.java")
+                        + Documents.read(sources + "Server.java")
+                        + source("LuceneEngine"))
                 .replaceAll("\\s+", " ");
 
         assertThat(Documents.blocks(Documents.root().resolve("docs/one-writer.md"), "java"))

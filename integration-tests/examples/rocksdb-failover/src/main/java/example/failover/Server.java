@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
-import io.filereplication.ChangeRefusedException;
 import io.filereplication.FilePath;
 import io.filereplication.FollowedViews;
 import io.filereplication.failover.OneWriter;
@@ -17,18 +16,17 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Executors;
 import org.rocksdb.RocksDB;
-import org.rocksdb.WriteOptions;
+import org.rocksdb.RocksDBException;
+import org.rocksdb.WriteBatch;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** One instance of the store, with its HTTP interface. */
 public final class Server {
     private static final Logger LOG = LoggerFactory.getLogger(Server.class);
-    private static final int MAX_VALUE_BYTES = 1 << 20;
+    private static final int MAX_VALUE_BYTES = 512 << 10; // a command has at most 1 MB
 
-    /** The checkpoints make the writes durable, so RocksDB needs no log of its own. */
-    private final WriteOptions writeOptions = new WriteOptions().setDisableWAL(true);
-
+    private final String name;
     private final FileReplicationNode node;
     private final OneWriter<RocksDB> writer;
 
@@ -51,13 +49,13 @@ public final class Server {
     }
 
     private Server(String name, Path directory, int port, List<String> peers, RocksEngine engine) throws Exception {
-        String address = "http://127.0.0.1:" + port;
+        this.name = name;
         Map<String, String> settings = Map.of(
                 "node.machine", name, "node.peers", String.join(",", peers), "node.join", "" + (peers.size() > 1));
         node = FileReplicationNode.newBuilder().configure(directory, settings).build();
         node.start();
         writer = OneWriter.start(
-                node.files(), "db/", FilePath.of("db-writer"), address, directory.resolve("db"), engine);
+                node.files(), "db/", FilePath.of("db-writer"), directory.resolve("db"), engine, this::apply);
         Runtime.getRuntime().addShutdownHook(new Thread(this::close));
 
         HttpServer http = HttpServer.create(new InetSocketAddress("127.0.0.1", port), 0);
@@ -74,8 +72,7 @@ public final class Server {
     private Response handle(HttpExchange request) throws Exception {
         byte[] key = request.getRequestURI().getPath().substring(1).getBytes(UTF_8);
         if (key.length == 0) {
-            boolean isReady = node.group().fullyCaughtUp() && writer.address().isPresent();
-            return isReady ? new Response(200, "ready") : new Response(503, "not ready");
+            return node.group().fullyCaughtUp() ? new Response(200, "ready") : new Response(503, "not ready");
         }
         return switch (request.getRequestMethod()) {
             case "GET" -> {
@@ -105,24 +102,29 @@ public final class Server {
         if (value.length > MAX_VALUE_BYTES) {
             return new Response(413, "Send at most " + MAX_VALUE_BYTES + " bytes");
         }
-        try {
-            return writer.write(db -> {
-                db.put(writeOptions, key, value);
-                return new Response(200, "stored");
-            });
-        } catch (OneWriter.NotWriterException e) {
-            String path = request.getRequestURI().getRawPath();
-            e.address().ifPresent(other -> request.getResponseHeaders().set("Location", other + path));
-            return new Response(e.address().isPresent() ? 307 : 503, e.getMessage());
+        return new Response(200, "stored by " + store(key, value));
+    }
+
+    /** Works on any instance, and returns the name of the writer. */
+    private String store(byte[] key, byte[] value) throws Exception {
+        try (WriteBatch batch = new WriteBatch()) {
+            batch.put(key, value);
+            return new String(writer.submit(batch.data()), UTF_8);
         }
+    }
+
+    /** The handler, which runs on the writer. */
+    private byte[] apply(RocksDB db, byte[] command) throws RocksDBException {
+        try (WriteBatch batch = new WriteBatch(command)) {
+            db.write(RocksEngine.NO_WAL, batch);
+        }
+        return name.getBytes(UTF_8);
     }
 
     private void respond(HttpExchange request) throws IOException {
         Response response;
         try {
             response = handle(request);
-        } catch (ChangeRefusedException e) {
-            response = new Response(e.reason() == ChangeRefusedException.Reason.CONFLICT ? 409 : 503, e.getMessage());
         } catch (Exception e) {
             response = new Response(503, e.toString());
         }
