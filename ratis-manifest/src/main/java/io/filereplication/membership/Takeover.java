@@ -28,7 +28,7 @@ import java.util.function.Supplier;
  * each other, and neither would finish. Thread-safe.
  */
 public final class Takeover {
-    /** For the leader's status, the log, and the files, each. */
+    /** For the leader's status, the log, the files, and another node's transfer, each. */
     private static final Duration STEP_TIMEOUT = Duration.ofSeconds(2);
 
     private static final long POLL_MILLIS = 20;
@@ -86,6 +86,9 @@ public final class Takeover {
                 requireEligible(own);
                 awaitFiles();
                 transferFrom(idleLeader());
+            } else if (!reachability.others().isEmpty()) {
+                // A follower may just have found this leader idle. Its transfer would waste a migration that has begun.
+                Thread.sleep(STEP_TIMEOUT);
             }
             return hold;
         } catch (Throwable e) {
