@@ -7,11 +7,15 @@ import example.sqlite.Cluster.Member;
 import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.failover.sqlite.Sql;
+import io.filereplication.failover.sqlite.SqliteDatabase;
+import io.filereplication.plugin.FileReplicationNode;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.nio.channels.Channels;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.sql.PreparedStatement;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -26,6 +30,9 @@ import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.springframework.context.annotation.Profile;
+import org.springframework.web.bind.annotation.GetMapping;
+import org.springframework.web.bind.annotation.RestController;
 
 /**
  * Measures three servers with a database of 200 MB, and then three nodes of {@code dqlite-benchmark}. In both, a
@@ -37,6 +44,8 @@ public final class Benchmark {
     private static final long DATABASE_BYTES = 200_000_000;
     /** With its share of the index and of the unused space. */
     private static final int ROW_BYTES = 1_170;
+    /** The library publishes a new base after this many logs. */
+    private static final int MAX_LOGS = 4_998;
 
     private static final int CLIENTS = 32;
     private static final Duration ROUND = Duration.ofSeconds(20);
@@ -47,8 +56,7 @@ public final class Benchmark {
     private static final List<Integer> DQLITE_WORKERS = List.of(1, 4, CLIENTS);
     private static final int DQLITE_SECONDS = 5;
 
-    private final Cluster cluster =
-            new Cluster(MeasuredServer.class, "-XX:+UseSerialGC", "-XX:FreqInlineSize=50", "-XX:InlineSmallCode=500");
+    private final Cluster cluster = new Cluster("-XX:+UseSerialGC", "-XX:FreqInlineSize=50", "-XX:InlineSmallCode=500");
 
     private Benchmark() throws IOException {}
 
@@ -59,10 +67,10 @@ public final class Benchmark {
 
     private void run(int warmUpRounds) throws Exception {
         for (Member member : cluster.members) {
-            member.start(List.of());
+            member.start("--spring.profiles.active=benchmark");
         }
         for (Member member : cluster.members) {
-            member.get("");
+            member.get("ready");
         }
         double[] base = measure("load");
         for (int round = 0; round < warmUpRounds; round++) {
@@ -70,19 +78,20 @@ public final class Benchmark {
         }
         double[] one = measure("one-client");
         // Small logs never outweigh this base, so one of MAX_LOGS + 1 transactions publishes a new one.
-        double meanBytes = (SqliteEngine.MAX_LOGS * one[1] + base[1]) / (SqliteEngine.MAX_LOGS + 1);
+        double meanBytes = (MAX_LOGS * one[1] + base[1]) / (MAX_LOGS + 1);
         System.out.printf(
                 "bytes on the wire: median %.1f kB; mean %.0f kB, computed from %d logs and the %.0f MB that a base of %.0f MB took%n",
-                one[0] / 1e3, meanBytes / 1e3, SqliteEngine.MAX_LOGS, base[1] / 1e6, base[0] / 1e6);
+                one[0] / 1e3, meanBytes / 1e3, MAX_LOGS, base[1] / 1e6, base[0] / 1e6);
         System.out.printf(
                 "median latency of %.0f transactions: %.1f ms, %.2f times the %.1f ms of a put of 4 KiB%n",
                 one[4], one[2], one[2] / one[3], one[3]);
         Round round = clients("measured");
 
-        Member writer = writerAmong(cluster.members);
+        Member writer = cluster.leader();
+        Member other = cluster.without(writer).getFirst();
         long killed = System.nanoTime();
         writer.kill();
-        writerAmong(cluster.without(writer));
+        await("a write", () -> other.send("PUT", "notes/probe", "").join().status() == 200);
         System.out.printf("writes resume after a kill: %.1f s%n", (System.nanoTime() - killed) / 1e9);
         for (Member member : cluster.members) {
             member.kill();
@@ -114,24 +123,11 @@ public final class Benchmark {
 
     private double[] measure(String name) throws Exception {
         Cluster.Response response =
-                writerAmong(cluster.members).send("GET", "measure/" + name, "").join();
+                cluster.leader().send("GET", "measure/" + name, "").join();
         require(response.status() == 200, "The step " + name + " has failed: " + response);
         return Stream.of(response.body().strip().split(" "))
                 .mapToDouble(Double::parseDouble)
                 .toArray();
-    }
-
-    private static Member writerAmong(List<Member> candidates) throws Exception {
-        List<Member> writers = new ArrayList<>();
-        await(
-                "a write",
-                () -> candidates.stream()
-                        .anyMatch(each -> each.send("PUT", "probe", "" + System.nanoTime())
-                                                .join()
-                                                .status()
-                                        == 200
-                                && writers.add(each)));
-        return writers.getFirst();
     }
 
     /** Returns the milliseconds of each successful transaction. */
@@ -174,31 +170,19 @@ public final class Benchmark {
         return values.stream().sorted().toList().get(values.size() / 2);
     }
 
-    /** A {@link Server} that runs each step on request, and responds with its numbers. */
-    public static final class MeasuredServer {
-        private final Server server;
-
-        private MeasuredServer(String[] args) {
-            server = Server.start(args);
-            add("load", this::load);
-            add("clients", this::clients);
-            add("one-client", this::oneClient);
-        }
-
-        public static void main(String[] args) {
-            new MeasuredServer(args).server.http.start();
-        }
-
-        private void add(String name, Callable<String> step) {
-            server.http.createContext(
-                    "/measure/" + name,
-                    request -> Server.respond(request, () -> new Server.Response(200, step.call())));
-        }
+    /** Runs each step in the instance that gets the request, and responds with its numbers. */
+    @RestController
+    @Profile("benchmark")
+    record Steps(FileReplicationNode node, SqliteDatabase database) {
+        private static final String PREFIX = "db/";
 
         /** Returns the size of the base, and the bytes on the wire until each server has it. */
-        private String load() throws Exception {
+        @GetMapping("/measure/load")
+        String load() throws Exception {
+            database.submit(Sql.of("CREATE TABLE entries (key TEXT UNIQUE, value BLOB)"));
             long before = loopbackBytes();
-            server.database.write(Sql.update("""
+            database.write(connection ->
+                    connection.createStatement().executeUpdate("""
                     WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d)
                     INSERT INTO entries SELECT lower(hex(randomblob(16))), randomblob(1024) FROM n
                     """.formatted(DATABASE_BYTES / ROW_BYTES)));
@@ -207,7 +191,8 @@ public final class Benchmark {
         }
 
         /** Returns the rate, 1 if the base is new, the transactions for each checkpoint, and the longest one. */
-        private String clients() throws Exception {
+        @GetMapping("/measure/clients")
+        String clients() throws Exception {
             awaitAllCopies(); // an earlier base must not slow this round
             FileEntry base = base();
             long firstNumber = number(last());
@@ -238,7 +223,8 @@ public final class Benchmark {
          * transactions. The puts take turns with them in runs, so that the work that follows a transaction rarely
          * delays a put. The mean leaves out a run with a new base, which the caller adds at its true frequency.
          */
-        private String oneClient() throws Exception {
+        @GetMapping("/measure/one-client")
+        String oneClient() throws Exception {
             List<Double> bytes = new ArrayList<>();
             List<Double> meanBytes = new ArrayList<>();
             List<Double> transactions = new ArrayList<>();
@@ -268,34 +254,37 @@ public final class Benchmark {
 
         private void awaitAllCopies() throws Exception {
             for (FileEntry file : List.of(base(), last())) {
-                server.node.files().awaitCopies(file, 3, Duration.ofMinutes(1)).get();
+                node.files().awaitCopies(file, 3, Duration.ofMinutes(1)).get();
             }
         }
 
         private FileEntry put() throws Exception {
             var content = Channels.newChannel(new ByteArrayInputStream(random(4096)));
-            return server.node.files().put(FilePath.of("puts/" + UUID.randomUUID()), content, Attributes.NONE);
+            return node.files().put(FilePath.of("puts/" + UUID.randomUUID()), content, Attributes.NONE);
         }
 
         private int transaction() throws Exception {
             String key = HexFormat.of().formatHex(random(16));
             byte[] value = random(1024);
-            return server.database.write(connection -> Server.insert(connection, key, value));
+            return database.write(connection -> {
+                PreparedStatement insert = connection.prepareStatement("INSERT OR REPLACE INTO entries VALUES (?, ?)");
+                insert.setString(1, key);
+                insert.setBytes(2, value);
+                return insert.executeUpdate();
+            });
         }
 
         private FileEntry base() {
-            return server.node.files().list(Checkpoint.PREFIX, null, 1).getFirst();
+            return node.files().list(PREFIX, null, 1).getFirst();
         }
 
         private FileEntry last() {
-            return server.node
-                    .files()
-                    .list(Checkpoint.PREFIX, null, Integer.MAX_VALUE)
-                    .getLast();
+            return node.files().list(PREFIX, null, Integer.MAX_VALUE).getLast();
         }
 
+        /** The name of each base and log begins with the number of its checkpoint. */
         private static long number(FileEntry file) {
-            return Checkpoint.number(file.path().value().substring(Checkpoint.PREFIX.length()));
+            return Long.parseLong(file.path().value().substring(PREFIX.length()).split("-")[0]);
         }
 
         private static double millisOf(Callable<?> action) throws Exception {

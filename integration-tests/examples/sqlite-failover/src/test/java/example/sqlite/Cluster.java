@@ -23,29 +23,36 @@ import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** Three servers as processes, which are killed when this process exits. */
+/** Three instances as processes, which are killed when this process exits. */
 final class Cluster {
     private static final Duration TIMEOUT = Duration.ofMinutes(10);
 
     private final HttpClient client = HttpClient.newHttpClient();
     private final String secret = "k1:" + HexFormat.of().formatHex(new SecureRandom().generateSeed(32));
     private final Set<Integer> ports = new HashSet<>();
-    private final Class<?> main;
     private final List<String> options;
 
     final Path directory = Files.createTempDirectory(Path.of("target"), "cluster");
     final List<Member> members = List.of(new Member("n1"), new Member("n2"), new Member("n3"));
 
-    Cluster(Class<?> main, String... javaOptions) throws IOException {
-        this.main = main;
+    Cluster(String... javaOptions) throws IOException {
         this.options = List.of(javaOptions);
         Runtime.getRuntime().addShutdownHook(new Thread(() -> members.forEach(Member::kill)));
     }
 
     List<Member> without(Member absent) {
         return members.stream().filter(member -> member != absent).toList();
+    }
+
+    Member leader() throws Exception {
+        List<Member> leaders = new ArrayList<>();
+        await(
+                "a leader",
+                () -> leaders.addAll(members.stream().filter(Member::isLeader).toList()));
+        return leaders.getFirst();
     }
 
     static void await(String subject, Callable<Boolean> condition) throws Exception {
@@ -90,29 +97,42 @@ final class Cluster {
             this.home = directory.resolve(name);
         }
 
-        /** {@code launcher} is a command that runs the rest of its arguments, or is empty. */
-        void start(List<String> launcher) throws IOException {
-            Path file = Files.writeString(Files.createDirectory(home).resolve("secret"), secret);
+        void start(String... arguments) throws IOException {
+            Path file = Files.writeString(Files.createDirectories(home).resolve("secret"), secret);
             Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-------"));
-            List<String> command = new ArrayList<>(launcher);
-            command.add(System.getProperty("java.home") + "/bin/java");
+            String peers = members.stream()
+                    .map(peer -> peer.name + "=127.0.0.1:" + peer.peerPorts)
+                    .collect(Collectors.joining(","));
+            List<String> command = new ArrayList<>(List.of(System.getProperty("java.home") + "/bin/java"));
             command.addAll(options);
-            command.add("-XX:+ExitOnOutOfMemoryError");
-            command.addAll(List.of("--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow"));
-            command.add("-Djava.io.tmpdir=" + home); // a killed process leaves SQLite's native library there
-            command.addAll(List.of("-cp", System.getProperty("java.class.path"), main.getName()));
-            command.addAll(List.of(name, home.toString(), "" + httpPort));
-            members.forEach(peer -> command.add(peer.name + "=127.0.0.1:" + peer.peerPorts));
+            command.addAll(List.of(
+                    "-XX:+ExitOnOutOfMemoryError",
+                    "--enable-native-access=ALL-UNNAMED",
+                    "--sun-misc-unsafe-memory-access=allow",
+                    "-Djava.io.tmpdir=" + directory.toAbsolutePath(), // Tomcat and SQLite leave files there
+                    "-cp",
+                    System.getProperty("java.class.path"),
+                    NoteService.class.getName(),
+                    "--server.port=" + httpPort,
+                    "--replication.directory=" + home,
+                    "--replication.settings.node.peers=" + peers,
+                    "--replication.settings.node.machine=" + name)); // instead of the host name
+            command.addAll(List.of(arguments));
+            ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true);
+            builder.environment().put("LC_ALL", "C.UTF-8"); // the library needs UTF-8 file names
             Path log = directory.resolve(name + ".log");
-            process = new ProcessBuilder(command)
-                    .redirectErrorStream(true)
-                    .redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()))
+            process = builder.redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()))
                     .start();
         }
 
-        void signal(String signal) throws IOException {
-            Process kill = new ProcessBuilder("sh", "-c", "kill -" + signal + " " + process.pid()).start();
-            require(kill.onExit().join().exitValue() == 0, "Cannot send " + signal + " to " + name);
+        /** Sends SIGTERM, and waits for the exit. */
+        void stop() throws Exception {
+            process.destroy();
+            await("the exit of " + name, () -> !process.isAlive());
+        }
+
+        private boolean isLeader() {
+            return send("GET", "ready", "").join().equals(new Response(200, "leader\n"));
         }
 
         void kill() {
@@ -121,7 +141,7 @@ final class Cluster {
             }
         }
 
-        /** Repeats the request while the server is starting or has no leader. */
+        /** Repeats the request while the instance is starting or has no leader. */
         String get(String path) throws Exception {
             List<Response> responses = new ArrayList<>();
             await(path + " on " + name, () -> {

@@ -1,0 +1,4 @@
+CREATE TABLE authors (id INTEGER PRIMARY KEY, name TEXT);
+CREATE TABLE books (title TEXT, author INTEGER REFERENCES authors ON DELETE CASCADE);
+INSERT INTO authors VALUES (1, 'Austen');
+INSERT INTO books VALUES ('Emma', 1);
