@@ -1,6 +1,7 @@
 package io.filereplication.failover.sqlite;
 
 import io.filereplication.failover.OneWriter;
+import io.filereplication.time.Deadline;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
@@ -10,12 +11,14 @@ import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
+import org.sqlite.ProgressHandler;
 import org.sqlite.SQLiteCommitListener;
 import org.sqlite.SQLiteConnection;
 import org.sqlite.SQLiteException;
@@ -45,6 +48,9 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
 
     private static final String ADVICE =
             "The callback is the transaction: return to commit it, or throw to roll it back";
+
+    /** SQLite's virtual machine runs this many instructions between two checks of a time limit. */
+    private static final int STEPS_PER_CHECK = 1_000;
 
     private final SQLiteConnection connection;
     private final PreparedStatement state;
@@ -88,10 +94,28 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
             loan.requireTransaction();
             Copy.execute(connection, "COMMIT"); // checks the deferred foreign keys
             return result;
-        } catch (SQLException | RuntimeException e) {
+        } catch (Exception e) {
             loan.rollBack(e);
             throw new OneWriter.UnchangedException(e);
         }
+    }
+
+    /** Returns {@code work} with a time limit, after which SQLite interrupts its statements. */
+    <R extends @Nullable Object> SqliteDatabase.Work<R> limited(SqliteDatabase.Work<R> work, Duration limit) {
+        return guarded -> {
+            var deadline = new Deadline(System::nanoTime, limit);
+            ProgressHandler.setHandler(connection, STEPS_PER_CHECK, new ProgressHandler() {
+                @Override
+                protected int progress() {
+                    return deadline.isOver() ? 1 : 0;
+                }
+            });
+            try {
+                return work.apply(guarded);
+            } finally {
+                ProgressHandler.clearHandler(connection);
+            }
+        };
     }
 
     /** Returns false if a callback has left anything behind that the next one could notice. */

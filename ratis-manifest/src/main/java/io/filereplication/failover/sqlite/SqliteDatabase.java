@@ -40,6 +40,7 @@ import org.jspecify.annotations.Nullable;
 public final class SqliteDatabase implements AutoCloseable {
     private static final String TOKEN_SUFFIX = "-writer";
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9][\\w-]{0,63}");
+    private static final Duration SUBMIT_TIMEOUT = Duration.ofSeconds(30);
 
     /**
      * A transaction in plain JDBC. It commits when the callback returns, and is rolled back if it throws, so
@@ -50,7 +51,7 @@ public final class SqliteDatabase implements AutoCloseable {
      */
     @FunctionalInterface
     public interface Work<R extends @Nullable Object> {
-        R apply(Connection connection) throws SQLException;
+        R apply(Connection connection) throws SQLException, IOException, InterruptedException;
     }
 
     /** Changes the schema, for example with Flyway; see {@link #migrate}. */
@@ -66,8 +67,11 @@ public final class SqliteDatabase implements AutoCloseable {
         void run(DataSource source) throws Exception;
     }
 
-    /** The connection of the write that runs on this thread. */
-    private final ScopedValue<Connection> transaction = ScopedValue.newInstance();
+    /**
+     * The connection of the callback that runs on this thread. Inner queries share it, because they would lack the
+     * changes of a write, or wait for the copy that their own query holds. A write of this thread ends the sharing.
+     */
+    private final ThreadLocal<@Nullable Connection> enclosing = new ThreadLocal<>();
 
     private final FileReplication files;
     private final String name;
@@ -80,8 +84,8 @@ public final class SqliteDatabase implements AutoCloseable {
      *
      * @param name up to 64 ASCII letters, digits, hyphens and underscores. The database owns the replicated file
      *     {@code NAME-writer} and those below {@code NAME/}
-     * @param directory for the private copies of this database. Is created if necessary; outside the storage root, on
-     *     the same mount
+     * @param directory for the private copies of this database, and no other files. Is created if necessary; outside
+     *     the storage root, on the same mount
      * @throws IllegalArgumentException if {@code name} breaks these rules, or ends with {@code -writer}
      * @throws IllegalStateException if the driver is missing
      * @throws StorageException if {@code directory} cannot be used; of the kind {@link StorageException.Kind#BUSY} if
@@ -110,7 +114,7 @@ public final class SqliteDatabase implements AutoCloseable {
         requireDriver();
         this.files = files;
         this.name = name;
-        imports = directory.resolve("imports");
+        imports = directory.resolve("restore.tmp");
         String prefix = name + "/";
         FilePath token = FilePath.of(name + TOKEN_SUFFIX);
         Path own = directory.resolve("writer");
@@ -162,7 +166,7 @@ public final class SqliteDatabase implements AutoCloseable {
 
     /** Like {@link #submit(List, Duration)}, with a timeout of 30 s. */
     public List<Sql.Result> submit(Sql... statements) throws SQLException, IOException, InterruptedException {
-        return Statements.results(writer.submit(Statements.command(List.of(statements))));
+        return submit(List.of(statements), SUBMIT_TIMEOUT);
     }
 
     /**
@@ -170,6 +174,7 @@ public final class SqliteDatabase implements AutoCloseable {
      * on every instance, and waits through a fail-over. The statements with their parameters may have
      * {@value OneWriter#MAX_COMMAND_BYTES} bytes, and so may the results.
      *
+     * @param timeout the statements delay all other writes, so they fail when they have run for half of this time
      * @throws SQLException if the transaction was rolled back. It is an {@code SQLiteException} with SQLite's result
      *     code, and names the statement
      * @throws ChangeRefusedException if the transaction was not applied, and never will be
@@ -179,7 +184,9 @@ public final class SqliteDatabase implements AutoCloseable {
      */
     public List<Sql.Result> submit(List<Sql> statements, Duration timeout)
             throws SQLException, IOException, InterruptedException {
-        return Statements.results(writer.submit(Statements.command(statements), timeout));
+        byte[] reply = writer.submit(Statements.command(statements, timeout.dividedBy(2)), timeout);
+        enclosing.remove();
+        return Statements.results(reply);
     }
 
     /**
@@ -194,10 +201,10 @@ public final class SqliteDatabase implements AutoCloseable {
      */
     public <R extends @Nullable Object> R write(Work<R> work) throws SQLException, IOException, InterruptedException {
         Objects.requireNonNull(work, "work");
-        Work<R> visible =
-                connection -> ScopedValue.where(transaction, connection).call(() -> work.apply(connection));
         try {
-            return writer.write(live -> live.transaction(visible));
+            R result = writer.write(live -> live.transaction(sharing(work)));
+            enclosing.remove();
+            return result;
         } catch (OneWriter.UnchangedException e) {
             throw failureOfWork(e);
         }
@@ -206,7 +213,7 @@ public final class SqliteDatabase implements AutoCloseable {
     /**
      * Runs {@code work} on this instance and this thread. Its connection is read-only, has every write that was
      * acknowledged before the call, and does not change meanwhile. Inside {@link #write}, it is the connection of that
-     * transaction.
+     * transaction. Inside another query, it is that query's connection, unless this thread has written since.
      *
      * @throws SQLException if {@code work} throws it. An {@link java.sql.SQLTimeoutException} if queries on two older
      *     states have kept this one waiting for 30 s
@@ -214,11 +221,12 @@ public final class SqliteDatabase implements AutoCloseable {
      * @throws IllegalStateException after {@link #close}
      */
     public <R extends @Nullable Object> R query(Work<R> work) throws SQLException, IOException, InterruptedException {
-        if (transaction.isBound()) {
-            return work.apply(transaction.get());
+        Connection shared = enclosing.get();
+        if (shared != null) {
+            return work.apply(shared);
         }
         try {
-            return readers.query(writer.views(), work);
+            return readers.query(writer.views(), sharing(work));
         } catch (OneWriter.UnchangedException e) {
             throw failureOfWork(e);
         } catch (StorageException e) {
@@ -226,11 +234,26 @@ public final class SqliteDatabase implements AutoCloseable {
         }
     }
 
-    private static SQLException failureOfWork(OneWriter.UnchangedException rollback) {
-        if (rollback.getCause() instanceof RuntimeException unchecked) {
-            throw unchecked;
-        }
-        return (SQLException) Objects.requireNonNull(rollback.getCause());
+    private <R extends @Nullable Object> Work<R> sharing(Work<R> work) {
+        return connection -> {
+            enclosing.set(connection);
+            try {
+                return work.apply(connection);
+            } finally {
+                enclosing.remove();
+            }
+        };
+    }
+
+    private static SQLException failureOfWork(OneWriter.UnchangedException rollback)
+            throws IOException, InterruptedException {
+        return switch (Objects.requireNonNull(rollback.getCause())) {
+            case SQLException failure -> failure;
+            case RuntimeException failure -> throw failure;
+            case IOException failure -> throw failure;
+            case InterruptedException failure -> throw failure;
+            case Throwable undeclared -> new SQLException(undeclared);
+        };
     }
 
     /**
@@ -253,6 +276,7 @@ public final class SqliteDatabase implements AutoCloseable {
      */
     public void migrate(int version, Duration timeout, Migration migration) throws IOException, InterruptedException {
         new Migrator(this, writer, version, migration).run(timeout);
+        enclosing.remove();
     }
 
     /** Runs {@code VACUUM}, which SQLite rejects inside a transaction. Waits and fails as {@link OneWriter#write}. */
@@ -275,6 +299,7 @@ public final class SqliteDatabase implements AutoCloseable {
         try {
             prepare(source, prepared);
             writer.restore(prepared);
+            enclosing.remove();
         } finally {
             Trees.delete(prepared);
         }

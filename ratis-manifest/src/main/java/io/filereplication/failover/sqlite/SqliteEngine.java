@@ -10,6 +10,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.time.Duration;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import org.sqlite.SQLiteConnection;
@@ -103,10 +104,7 @@ final class SqliteEngine implements OneWriter.Engine<SqliteEngine.Live> {
         /** Fails as {@link Session#transaction} does. */
         <R extends @Nullable Object> R transaction(SqliteDatabase.Work<R> work)
                 throws SQLException, OneWriter.UnchangedException {
-            if (session == null) {
-                session = new Session(connect());
-            }
-            Session used = session;
+            Session used = session();
             try {
                 return used.transaction("BEGIN IMMEDIATE", work);
             } finally {
@@ -115,6 +113,19 @@ final class SqliteEngine implements OneWriter.Engine<SqliteEngine.Live> {
                     session = null;
                 }
             }
+        }
+
+        /** Interrupts the statement that runs after {@code limit}. */
+        <R extends @Nullable Object> R transaction(SqliteDatabase.Work<R> work, Duration limit)
+                throws SQLException, OneWriter.UnchangedException {
+            return transaction(session().limited(work, limit));
+        }
+
+        private Session session() throws SQLException {
+            if (session == null) {
+                session = new Session(connect());
+            }
+            return session;
         }
 
         /** Returns a new connection outside a transaction. Close it before the next transaction or checkpoint. */

@@ -3,16 +3,17 @@ package io.filereplication.failover.sqlite;
 import io.filereplication.failover.OneWriter;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.TimeUnit;
 import org.apache.ratis.thirdparty.com.google.protobuf.CodedInputStream;
 import org.apache.ratis.thirdparty.com.google.protobuf.CodedOutputStream;
 import org.jspecify.annotations.Nullable;
@@ -24,8 +25,8 @@ import org.sqlite.SQLiteException;
  * with its type, and then its content as in protobuf. The byte 0 ends a row.
  *
  * <pre>
- * command   (1)  (text, parameters...)...                     1 is the format
- * result    (0)  for each statement: rows... (), (count)      a row of a result is never empty
+ * command   (1)  (time limit in ms)  (text, parameters...)...  1 is the format
+ * result    (0)  for each statement: rows... (), (count)       a row of a result is never empty
  * failure   (SQLite's extended result code)  (message)
  * </pre>
  */
@@ -42,11 +43,14 @@ final class Statements {
     private static final byte TEXT = 4;
     private static final byte BLOB = 5;
 
+    private record Command(Duration limit, List<Sql> statements) {}
+
     private Statements() {}
 
-    static byte[] command(List<Sql> statements) throws IOException {
+    static byte[] command(List<Sql> statements, Duration limit) throws IOException {
         Output out = new Output();
         out.row(FORMAT);
+        out.row(TimeUnit.MILLISECONDS.convert(limit));
         for (Sql statement : statements) {
             out.value(statement.text());
             out.row(statement.parameters().toArray());
@@ -72,15 +76,19 @@ final class Statements {
     }
 
     /** Runs on the writer. An SQL error is a result, because an exception would reach the sender without its code. */
-    static byte[] handle(SqliteEngine.Live live, byte[] command) throws IOException, SQLException {
-        List<Sql> statements = decode(command);
+    static byte[] handle(SqliteEngine.Live live, byte[] bytes) throws IOException, SQLException {
+        Command command = decode(bytes);
         try {
-            return live.transaction(connection -> runAll(connection, statements));
+            return live.transaction(connection -> runAll(connection, command.statements()), command.limit());
         } catch (OneWriter.UnchangedException e) {
             if (!(e.getCause() instanceof SQLException failure)) {
                 throw e;
             }
             String message = String.valueOf(failure.getMessage());
+            if (codeOf(failure) == SQLiteErrorCode.SQLITE_INTERRUPT) {
+                message += ". The statements may run for " + command.limit().toMillis()
+                        + " ms, which is half of the timeout: pass a longer one";
+            }
             Output out = new Output();
             out.row(codeOf(failure).code);
             out.row(message.substring(0, Math.min(message.length(), MAX_MESSAGE_CHARS)));
@@ -88,39 +96,36 @@ final class Statements {
         }
     }
 
-    private static List<Sql> decode(byte[] command) throws OneWriter.UnknownCommandException {
+    private static Command decode(byte[] command) throws OneWriter.UnknownCommandException {
         try {
             CodedInputStream in = CodedInputStream.newInstance(command);
             if (first(readRow(in), Long.class) != FORMAT) {
                 throw new IOException("it has another format");
             }
+            Duration limit = Duration.ofMillis(first(readRow(in), Long.class));
             List<Sql> statements = new ArrayList<>();
             while (!in.isAtEnd()) {
                 List<@Nullable Object> row = readRow(in);
                 statements.add(new Sql(first(row, String.class), row.subList(1, row.size())));
             }
-            return statements;
+            return new Command(limit, statements);
         } catch (IOException | IllegalArgumentException e) {
             throw new OneWriter.UnknownCommandException(
                     "The writer cannot read this list of statements: upgrade it. " + e.getMessage());
         }
     }
 
-    private static byte[] runAll(Connection connection, List<Sql> statements) throws SQLException {
-        try {
-            Output out = new Output();
-            out.row(SUCCESS);
-            for (int i = 0; i < statements.size(); i++) {
-                try {
-                    run(connection, statements.get(i), out);
-                } catch (SQLException e) {
-                    throw new SQLiteException("Statement " + (i + 1) + " has failed: " + e.getMessage(), codeOf(e));
-                }
+    private static byte[] runAll(Connection connection, List<Sql> statements) throws SQLException, IOException {
+        Output out = new Output();
+        out.row(SUCCESS);
+        for (int i = 0; i < statements.size(); i++) {
+            try {
+                run(connection, statements.get(i), out);
+            } catch (SQLException e) {
+                throw new SQLiteException("Statement " + (i + 1) + " has failed: " + e.getMessage(), codeOf(e));
             }
-            return out.toByteArray();
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
         }
+        return out.toByteArray();
     }
 
     private static void run(Connection connection, Sql sql, Output out) throws SQLException, IOException {

@@ -113,6 +113,16 @@ class ImportTest extends TwoInstances {
     }
 
     @Test
+    void aRestartKeepsAFileThatWaitsInADirectoryNamedImports() throws Exception {
+        Path imports = Files.createDirectories(home.resolve("a/imports"));
+        Path file = Files.move(ordinaryFile("page_size=4096"), imports.resolve("old.db"));
+        close();
+        start();
+
+        assertThat(file).exists();
+    }
+
+    @Test
     void aFollowerNamesTheWriter() throws Exception {
         Path backup = backUp();
 
@@ -147,7 +157,7 @@ class ImportTest extends TwoInstances {
         b.write(insert(9));
 
         assertThat(a.query(rows(ALL))).startsWith(expected).endsWith("8", "9");
-        assertThat(home.resolve("a/imports")).isEmptyDirectory();
+        assertThat(home.resolve("a/restore.tmp")).isEmptyDirectory();
     }
 
     private void assertRejected(Path source, String reason) throws Exception {
@@ -157,6 +167,6 @@ class ImportTest extends TwoInstances {
                         e -> assertThat(e.reason()).isEqualTo(ChangeRefusedException.Reason.INVALID))
                 .hasMessageContaining(reason);
         assertThat(b.query(rows(ALL))).containsExactly("1");
-        assertThat(home.resolve("a/imports")).isEmptyDirectory();
+        assertThat(home.resolve("a/restore.tmp")).isEmptyDirectory();
     }
 }

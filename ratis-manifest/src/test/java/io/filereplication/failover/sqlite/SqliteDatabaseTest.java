@@ -166,8 +166,8 @@ class SqliteDatabaseTest extends TwoInstances {
     @Test
     void aQueryInsideAWriteSeesItsTransaction() throws Exception {
         a.write(update(SCHEMA + "; INSERT INTO t VALUES (0)"));
-        SqliteDatabase.Work<Integer> deposit =
-                connection -> Copy.execute(connection, "UPDATE t SET x = 1 + " + balance());
+        SqliteDatabase.Work<Integer> deposit = connection -> Copy.execute(
+                connection, "UPDATE t SET x = 1 + " + a.query(rows(ALL)).getFirst());
         List<Future<Integer>> writes = Stream.generate(() -> inBackground(
                         () -> a.write(connection -> deposit.apply(connection) + deposit.apply(connection))))
                 .limit(40)
@@ -179,12 +179,57 @@ class SqliteDatabaseTest extends TwoInstances {
         assertThat(b.query(rows(ALL))).containsExactly("80");
     }
 
-    private String balance() throws SQLException {
-        try {
-            return a.query(rows(ALL)).getFirst();
-        } catch (IOException | InterruptedException e) {
-            throw new AssertionError(e);
+    /** The outer query and the long one hold both copies, so neither could become current. */
+    @Test
+    void aQueryInsideAQuerySharesItsStateInsteadOfWaitingForIt() throws Exception {
+        a.write(update(SCHEMA));
+        LongQuery other = new LongQuery(b);
+        a.write(insert(1));
+
+        List<String> seen = b.query(_ -> {
+            a.write(insert(2)); // stands for another thread, because b does not know of it
+            return b.query(rows(ALL));
+        });
+
+        assertThat(seen).containsExactly("1");
+        assertThat(other.finish()).isEmpty();
+    }
+
+    @Test
+    void aQueryInsideAQuerySeesTheWritesOfItsThread() throws Exception {
+        a.write(update(SCHEMA));
+
+        assertThat(b.<List<String>>query(_ -> {
+                    b.submit(Sql.of("INSERT INTO t VALUES (1)"));
+                    return b.query(rows(ALL));
+                }))
+                .containsExactly("1");
+        assertThat(a.<List<String>>query(_ -> {
+                    a.write(insert(2));
+                    return a.query(rows(ALL));
+                }))
+                .containsExactly("1", "2");
+    }
+
+    @Test
+    void aCheckedExceptionOfACallbackRollsBackOnlyItsTransaction() throws Exception {
+        a.write(update(SCHEMA));
+        FileEntry token = files.get(FilePath.of("db-writer"));
+
+        for (Exception failure : List.of(new IOException("mine"), new InterruptedException("mine"))) {
+            SqliteDatabase.Work<Integer> failing = _ -> {
+                if (failure instanceof IOException checked) {
+                    throw checked;
+                }
+                throw (InterruptedException) failure;
+            };
+            assertThatThrownBy(() -> a.write(connection -> insert(1).apply(connection) + failing.apply(connection)))
+                    .isSameAs(failure);
+            assertThatThrownBy(() -> b.query(failing)).isSameAs(failure);
         }
+
+        assertThat(a.write(rows(ALL))).isEmpty();
+        assertThat(files.get(FilePath.of("db-writer"))).as("the same engine").isEqualTo(token);
     }
 
     @Test

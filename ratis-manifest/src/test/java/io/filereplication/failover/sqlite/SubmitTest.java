@@ -10,6 +10,7 @@ import io.filereplication.ChangeRefusedException;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.failover.OneWriter;
+import java.io.IOException;
 import java.math.BigDecimal;
 import java.time.Duration;
 import java.util.Arrays;
@@ -114,13 +115,24 @@ class SubmitTest extends TwoInstances {
         assertThat(b.submit(Sql.of(ALL)).getFirst().rows()).isEmpty();
     }
 
+    /** On a slow machine, the timeout can pass before the failure is reported. */
+    @Test
+    void theWriterContinuesAfterAnEndlessStatement() throws Exception {
+        Sql endless = Sql.of("WITH RECURSIVE n (i) AS (VALUES (1) UNION ALL SELECT i FROM n) SELECT count(*) FROM n");
+
+        assertThatThrownBy(() -> b.submit(List.of(FIRST, endless), Duration.ofSeconds(1)))
+                .isInstanceOfAny(SQLiteException.class, IOException.class);
+
+        assertThat(b.submit(Sql.of(ALL)).getFirst().rows()).isEmpty();
+    }
+
     /** Instances of different releases exchange these bytes. */
     @Test
     void theFormatIsFixedAndAnotherOneIsRejected() throws Exception {
-        byte[] command = Statements.command(List.of(Sql.of("a", null, -1, 2.0, new byte[] {7})));
+        byte[] command = Statements.command(List.of(Sql.of("a", null, -1, 2.0, new byte[] {7})), Duration.ofMillis(3));
 
         assertThat(HexFormat.of().formatHex(command))
-                .isEqualTo("020200" + "040161" + "01" + "0201" + "030000000000000040" + "050107" + "00");
+                .isEqualTo("020200" + "020600" + "040161" + "01" + "0201" + "030000000000000040" + "050107" + "00");
         for (byte[] bad : List.of(Arrays.copyOf(command, command.length - 1), new byte[] {2, 4, 0}, new byte[] {9})) {
             assertThatThrownBy(() -> Statements.handle(null, bad))
                     .isInstanceOf(OneWriter.UnknownCommandException.class);

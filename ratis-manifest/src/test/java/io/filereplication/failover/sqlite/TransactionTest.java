@@ -16,6 +16,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Savepoint;
 import java.sql.Statement;
+import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -110,6 +111,19 @@ class TransactionTest {
             """)
     void aFailedTransactionHarmsNoOther(String sql, String message) throws Exception {
         assertRolledBack(message, update(sql));
+    }
+
+    /** SQLite rolls back an interrupted change by itself, but not an interrupted query. */
+    @ParameterizedTest
+    @ValueSource(strings = {"SELECT count(*) FROM n", "INSERT INTO ballast SELECT i FROM n"})
+    void aCommandThatExceedsItsTimeHarmsNoOther(String statement) throws Exception {
+        String many = "WITH RECURSIVE n (i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n LIMIT 10000) ";
+        List<Sql> slow = List.of(Sql.of("INSERT INTO t VALUES (2)"), Sql.of(many + statement));
+
+        assertThatThrownBy(() -> Statements.results(Statements.handle(live, Statements.command(slow, Duration.ZERO))))
+                .hasMessageContainingAll("Statement 2", "SQLITE_INTERRUPT", "half of the timeout");
+        assertThat(live.transaction(rows(many + "SELECT count(*) FROM n"))).containsExactly("10000");
+        assertThat(publishedRows()).containsExactly("1", "9");
     }
 
     @Test
