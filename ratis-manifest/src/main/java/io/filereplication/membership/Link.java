@@ -225,6 +225,12 @@ final class Link {
                 && (report == null || report.links() == links);
     }
 
+    /** Returns true if nothing waits for the member, and its report has nothing that is about to change. */
+    synchronized boolean isIdle() {
+        return sample.backlog() == Backlog.NONE
+                && (report == null || (report.mayLead() && report.slowLogPauseSeconds() == 0));
+    }
+
     synchronized void countPortRound(boolean wasPaused) {
         raft = raft.later();
         data = data.later();

@@ -124,6 +124,9 @@ public final class Takeover {
             throw never("The disk of " + self + " is full or accepts no files, so this node cannot lead:"
                     + " free some space and check its status, or migrate on another voter first");
         }
+        if (!reachability.quiet().refresh()) {
+            throw notYet("The group was idle, so " + self + " first tests its connections");
+        }
         ReachReport links = reachability.report();
         if (!own.fullyCaughtUp() || !links.mayLead()) {
             throw notYet(self + " has not caught up");

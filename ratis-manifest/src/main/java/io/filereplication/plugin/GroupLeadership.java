@@ -285,7 +285,7 @@ final class GroupLeadership implements Succession.Raft, Takeover.Raft {
         if (!isStopping) {
             if (context.kind().isFileGroup()) {
                 long now = context.scheduler().nanoTime();
-                reachability.probe(portProbes.isCommonRound(), now - probedNanos >= MIN_PAUSE.toNanos());
+                reachability.probe(portProbes::isCommonRound, now - probedNanos >= MIN_PAUSE.toNanos());
                 probedNanos = now;
             }
             succession.check();

@@ -23,6 +23,7 @@ import org.jspecify.annotations.Nullable;
  * @param term returns null while this node may not vote
  * @param emptyTrash handles the request to empty the trash
  * @param reach returns the voters to which this node can connect
+ * @param quiet ends with a request for this node's status, or with the probe of an active voter
  * @param removalNotice handles a {@link RemovalNotice}
  * @param arrivals see {@link StatusMessages#requestArrivals}
  * @param writers reports the writers of this node
@@ -34,6 +35,7 @@ public record MemberRequests(
         Supplier<@Nullable TermReport> term,
         Function<StatusRequestProto, ByteString> emptyTrash,
         Supplier<ReachReport> reach,
+        Quiet quiet,
         Supplier<ByteString> removalNotice,
         ToLongFunction<NodeId> arrivals,
         Writers writers) {
@@ -60,7 +62,10 @@ public record MemberRequests(
     public Optional<ByteString> handle(ByteString request) {
         return Optional.ofNullable(StatusMessages.parseRequest(request))
                 .map(parsed -> switch (parsed.getRequestCase()) {
-                    case NODE -> encode(status.node());
+                    case NODE -> {
+                        quiet.end();
+                        yield encode(status.node());
+                    }
                     case PATH ->
                         encode(status.file(FilePath.ofUtf8(parsed.getPath().toByteArray())));
                     case LOG_FOR -> encode(log.apply(NodeId.of(parsed.getLogFor())));
@@ -72,7 +77,12 @@ public record MemberRequests(
                     case EXCLUDED -> status.exclusions(parsed.getExcluded());
                     case TERM -> TermReport.encode(term.get());
                     case EMPTY_TRASH -> emptyTrash.apply(parsed);
-                    case REACH -> reach.get().encode();
+                    case REACH -> {
+                        if (parsed.getReach()) {
+                            quiet.wake();
+                        }
+                        yield reach.get().encode();
+                    }
                     case REMOVAL_NOTICE -> removalNotice.get();
                     case ARRIVALS_FROM ->
                         StatusMessages.encodeArrivals(arrivals.applyAsLong(NodeId.of(parsed.getArrivalsFrom())));

@@ -38,7 +38,11 @@ public record ReachReport(
     public static final ByteString REQUEST =
             StatusMessages.newRequest().setReach(true).build().toByteString();
 
-    /** The same request, which fills a packet of any usual size, including a jumbo frame. */
+    /** The same request from a voter that has no reason to end the receiver's {@link Quiet} state. */
+    public static final ByteString IDLE_REQUEST =
+            StatusMessages.newRequest().setReach(false).build().toByteString();
+
+    /** {@link #REQUEST} in a size that fills a packet of any usual size, including a jumbo frame. */
     public static final ByteString LARGE_REQUEST = StatusMessages.newRequest()
             .setReach(true)
             .setPadding(ByteString.copyFrom(new byte[9_000]))

@@ -50,9 +50,9 @@ public final class PortProbes {
         this.connections = connections;
     }
 
-    /** Returns true in every other second, in which all groups should probe, even the healthy ones. */
-    public boolean isCommonRound() {
-        return second() % 2 == 0;
+    /** Returns true in the second of each period in which all groups should probe, even the healthy ones. */
+    public boolean isCommonRound(int periodSeconds) {
+        return second() % periodSeconds == 0;
     }
 
     /** Completes when {@code address} has accepted a connection, or at once if it has just sent bytes. */

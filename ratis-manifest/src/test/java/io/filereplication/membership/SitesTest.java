@@ -11,6 +11,7 @@ import io.filereplication.Sha256;
 import io.filereplication.fetch.Chain;
 import io.filereplication.fetch.PeerHealth;
 import io.filereplication.fetch.Routes;
+import io.filereplication.status.MemberRequests;
 import io.filereplication.status.MemberTransport;
 import java.io.IOException;
 import java.time.Instant;
@@ -81,11 +82,11 @@ final class SitesTest {
 
         @Override
         public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
-            return connect(member).thenApply(node -> node.reachability.report().encode());
+            return connect(member).thenApply(node -> reply(node.reachability, request));
         }
 
         void poll() {
-            reachability.probe(false, false);
+            reachability.probe(_ -> false, false);
             reachability.arrange(chain, site);
         }
 
@@ -94,6 +95,13 @@ final class SitesTest {
             return chain.relays(new FileEntry(
                     FilePath.of("large"), Sha256.OF_EMPTY, 1 << 30, origin, Instant.EPOCH, Attributes.NONE, lsn, lsn));
         }
+    }
+
+    /** Replies to a probe as a real node does. */
+    static ByteString reply(Reachability receiver, ByteString request) {
+        return new MemberRequests(null, null, null, null, null, receiver::report, receiver.quiet(), null, _ -> 0, null)
+                .handle(request)
+                .orElseThrow();
     }
 
     @ParameterizedTest

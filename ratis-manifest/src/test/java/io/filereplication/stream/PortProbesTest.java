@@ -50,11 +50,11 @@ class PortProbesTest {
     @Test
     void aProbeBetweenTwoCommonRoundsDoesNotDelayTheNextOne() throws IOException {
         assertThat(probeAfter(Duration.ofMillis(1_900))).isCompleted();
-        assertThat(probes.isCommonRound()).isFalse();
+        assertThat(probes.isCommonRound(2)).isFalse();
         port.close();
 
         assertThat(probeAfter(Duration.ofMillis(100))).isCompletedExceptionally();
-        assertThat(probes.isCommonRound()).isTrue();
+        assertThat(probes.isCommonRound(2)).isTrue();
     }
 
     @ParameterizedTest
