@@ -43,11 +43,10 @@ public final class Quiet {
 
     /** Call this once in each round. Returns the number of rounds from one probe of a healthy link to the next. */
     public synchronized int countRound() {
-        boolean isQuiet = isOn();
-        staleRounds = isQuiet ? REFRESH_ROUNDS : Math.max(0, staleRounds - 1);
         activeRounds = Math.max(0, activeRounds - 1);
         awakeRounds = Math.max(0, awakeRounds - 1);
-        return isQuiet ? PROBE_ROUNDS : AWAKE_PROBE_ROUNDS;
+        staleRounds = isOn() ? REFRESH_ROUNDS : Math.max(0, staleRounds - 1);
+        return isOn() ? PROBE_ROUNDS : AWAKE_PROBE_ROUNDS;
     }
 
     /** Ends the quiet state. Returns false while the voters' reports may still be from that time. */
