@@ -11,6 +11,7 @@ import io.filereplication.workaround.CacheEvictionFix;
 import io.filereplication.workaround.DataPortFix;
 import io.filereplication.workaround.ElectionFixes;
 import io.filereplication.workaround.MetadataFix;
+import io.filereplication.workaround.RemovedLeaderFix;
 import io.filereplication.workaround.UnstartedServerFix;
 import java.io.IOException;
 import java.net.BindException;
@@ -24,6 +25,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
+import java.util.stream.StreamSupport;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
@@ -66,6 +68,8 @@ final class OwnedServer {
     private @Nullable CompletableFuture<Void> start;
 
     private volatile boolean hasAwaitedLogs;
+    /** The thread that closes the server sets this, because it may have to wait for the creation of a group. */
+    private volatile List<RaftServer.Division> groupsAtClose = List.of();
 
     /**
      * Builds the plugin and then the server, with the same id, properties and parameters.
@@ -310,9 +314,14 @@ final class OwnedServer {
 
     /** {@code hasStartEnded} is false if a group may be stuck in its start, and so may never close. */
     private void closeNow(boolean hasStartEnded) {
-        List<RaftServer.Division> awaited = closeInBackground(hasStartEnded && !isCalledByRatis());
+        plugin.closeBeforeServer(); // First, because a leader needs the server to hand over.
+        boolean mayWait = hasStartEnded && !isCalledByRatis();
+        List<RaftServer.Division> awaited = mayWait ? divisions(applicationGroupIds()) : List.of();
+        // On the caller's thread, an interrupt would make Ratis skip its waits.
+        Thread.ofPlatform().daemon().name(name + "-close").start(() -> closeServer(mayWait));
         long deadlineNanos = System.nanoTime() + CLOSE_TIMEOUT.toNanos();
         while (!await(closed, CLOSE_POLL)) {
+            groupsAtClose.forEach(RemovedLeaderFix::apply); // The plugin's poll has ended.
             if (awaited.stream().anyMatch(OwnedServer::isStillClosing)
                     && !Thread.currentThread().isInterrupted()) {
                 deadlineNanos = System.nanoTime() + CLOSE_TIMEOUT.toNanos();
@@ -323,21 +332,10 @@ final class OwnedServer {
         }
     }
 
-    /**
-     * Closes the plugin first, because a leader needs the server to hand over.
-     *
-     * @return the groups that the caller can wait for
-     */
-    private List<RaftServer.Division> closeInBackground(boolean mayWait) {
-        plugin.closeBeforeServer();
-        List<RaftServer.Division> awaited = !mayWait
-                ? List.of()
-                : applicationGroupIds().stream()
-                        .flatMap(id -> Stream.ofNullable(LocalServer.division(server, id)))
-                        .toList();
-        // On the caller's thread, an interrupt would make Ratis skip its waits.
-        Thread.ofPlatform().daemon().name(name + "-close").start(this::closeServer);
-        return awaited;
+    private List<RaftServer.Division> divisions(Iterable<RaftGroupId> ids) {
+        return StreamSupport.stream(ids.spliterator(), false)
+                .flatMap(id -> Stream.ofNullable(LocalServer.division(server, id)))
+                .toList();
     }
 
     /** Returns true inside a callback of a state machine. Ratis cannot close that group before the callback returns. */
@@ -357,15 +355,28 @@ final class OwnedServer {
                 .join();
     }
 
-    private void closeServer() {
+    private void closeServer(boolean mayWait) {
         try {
+            groupsAtClose = divisions(server.getGroupIds());
             UnstartedServerFix.prepareClose(server);
             MetadataFix.beforeClose(server);
             CacheEvictionFix.close(server);
+            // While the JVM exits, the state machine of a closing group may be the caller of System.exit.
+            if (mayWait && !isJvmExiting()) {
+                awaitSelfClosingGroups();
+            }
         } catch (IOException | RuntimeException e) {
             LOG.warn("{}: the server did not close cleanly", name, e);
         } finally {
             closed.complete(null);
+        }
+    }
+
+    /** Ratis does not wait for a group that was already closing itself, although its directory is still locked. */
+    private void awaitSelfClosingGroups() {
+        Deadline deadline = new Deadline(System::nanoTime, CLOSE_TIMEOUT);
+        while (groupsAtClose.stream().anyMatch(OwnedServer::isStillClosing) && !deadline.isOver() && !closed.isDone()) {
+            var _ = await(closed, CLOSE_POLL);
         }
     }
 

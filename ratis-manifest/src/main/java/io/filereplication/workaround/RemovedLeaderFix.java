@@ -17,11 +17,11 @@ import org.jspecify.annotations.Nullable;
  *       interrupt makes Ratis skip the wait, and the write then fails.
  * </ul>
  */
-final class RemovedLeaderFix {
+public final class RemovedLeaderFix {
     private RemovedLeaderFix() {}
 
-    /** Call this about once a second, until the group has closed. Never blocks. */
-    static void apply(RaftServer.Division division) {
+    /** Call this at least once a second, until the group has closed. Never blocks. */
+    public static void apply(RaftServer.Division division) {
         PrivateAccess.REMOVED_LEADER.use(division, ratis -> {
             if (division.getInfo().getLifeCycleState() == LifeCycle.State.CLOSING) {
                 releaseClose(division, ratis);

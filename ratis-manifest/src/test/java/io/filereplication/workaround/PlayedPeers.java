@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.plugin.EmbeddedMember;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.plugin.FileReplicationPlugin;
+import io.filereplication.plugin.FileReplicationServer;
 import io.filereplication.plugin.GroupSettings;
 import io.filereplication.plugin.LocalCluster;
 import java.io.IOException;
@@ -105,6 +106,18 @@ final class PlayedPeers implements AutoCloseable {
 
     void startApplicationGroup(StateMachine machine, List<RaftPeer> members) throws Exception {
         start(pluginBuilder(), machine, RaftGroup.valueOf(cluster.id(), members));
+    }
+
+    /** Like {@link #startApplicationGroup}, but the library builds the server, and closes the plugin first. */
+    FileReplicationServer startOwnedServer(StateMachine machine, List<RaftPeer> members) throws Exception {
+        FileReplicationServer owned = cluster.closeLater(member.builder(RaftGroup.valueOf(cluster.id(), members))
+                .setProperties(properties)
+                .chooseGroups(_ -> false)
+                .setStateMachineRegistry(_ -> machine)
+                .build());
+        owned.start();
+        server = owned.server();
+        return owned;
     }
 
     /** The server gets its members from its log. */
