@@ -30,12 +30,21 @@ public interface CommandPort {
      * One attempt to apply a command.
      *
      * @param prefix names the writer
-     * @param isRepeated true if an earlier attempt was not applied
      * @param timeout how long the sender waits for the reply
      */
     @Internal
     @SuppressWarnings("ArrayRecordComponent") // never compared
-    record Command(String prefix, byte[] bytes, boolean isRepeated, Duration timeout) {}
+    record Command(String prefix, byte[] bytes, Attempt attempt, Duration timeout) {}
+
+    /** The order is part of the protocol. */
+    @Internal
+    enum Attempt {
+        FIRST,
+        /** An earlier attempt was not applied. */
+        REPEATED,
+        /** Has no bytes and no effect. The outcome is {@link Outcome#APPLIED} if the writer takes commands. */
+        PROBE
+    }
 
     /** The order is part of the protocol. */
     @Internal

@@ -3,6 +3,7 @@ package io.filereplication.failover;
 import io.filereplication.ChangeRefusedException;
 import io.filereplication.ChangeRefusedException.Reason;
 import io.filereplication.CommandPort;
+import io.filereplication.CommandPort.Attempt;
 import io.filereplication.CommandPort.Command;
 import io.filereplication.CommandPort.KeepAlive;
 import io.filereplication.CommandPort.Outcome;
@@ -24,6 +25,8 @@ import java.util.concurrent.TimeUnit;
 final class Commands<E> implements CommandPort.Receiver {
     private static final Backoff REPEATS = new Backoff(Duration.ofMillis(2), Duration.ofMillis(100));
     private static final Duration KEEP_ALIVE = Duration.ofSeconds(1);
+    private static final Duration MAX_CLOSING = Duration.ofMinutes(1);
+    private static final String MOVED = "The leadership has moved";
     /** Each command of this instance takes one permit, and another one for each {@link #BYTES_PER_PERMIT}. */
     private static final int PERMITS = 128;
 
@@ -67,7 +70,8 @@ final class Commands<E> implements CommandPort.Receiver {
 
     private Reply deliver(byte[] bytes, Deadline deadline) throws IOException, InterruptedException {
         for (int repeats = 0; !calls.isClosed(); repeats++) {
-            var command = new Command(instance.prefix(), bytes, repeats > 0, deadline.left());
+            Attempt attempt = repeats == 0 ? Attempt.FIRST : Attempt.REPEATED;
+            var command = new Command(instance.prefix(), bytes, attempt, deadline.left());
             Reply reply = instance.isLeader()
                     ? receive(command, KeepAlive.NONE)
                     : instance.port().send(command);
@@ -81,6 +85,13 @@ final class Commands<E> implements CommandPort.Receiver {
         throw instance.closed();
     }
 
+    /** Waits until the commands of this instance have their outcomes. Call this after the queue was closed. */
+    void awaitReplies() throws InterruptedException {
+        if (underWay.tryAcquire(PERMITS, MAX_CLOSING.toNanos(), TimeUnit.NANOSECONDS)) {
+            underWay.release(PERMITS);
+        }
+    }
+
     private static ChangeRefusedException timedOut(Duration timeout, String reason) {
         return new ChangeRefusedException(
                 Reason.NOT_SENT,
@@ -91,21 +102,30 @@ final class Commands<E> implements CommandPort.Receiver {
     @Override
     public Reply receive(Command command, KeepAlive keepAlive) throws IOException, InterruptedException {
         if (!instance.isLeader()) {
-            return Reply.of(Outcome.NOT_APPLIED, "The leadership has moved");
+            return Reply.of(Outcome.NOT_APPLIED, MOVED);
+        }
+        if (calls.isClosed()) {
+            return Reply.of(Outcome.NOT_APPLIED, "The writer is closed");
+        }
+        if (command.attempt() == Attempt.PROBE) {
+            return Reply.of(Outcome.APPLIED, "");
         }
         var call = new Call.Command<E>(
                 engine -> apply(engine, command.bytes()),
                 command.bytes().length,
-                command.isRepeated() ? Sharing.REPEATED : Sharing.NEW,
+                command.attempt() == Attempt.REPEATED ? Sharing.REPEATED : Sharing.NEW,
                 clock.nanoTime());
         if (!calls.add(call)) {
-            return Reply.of(
-                    Outcome.NOT_APPLIED, calls.isClosed() ? "The writer is closed" : "The writer's queue is full");
+            return Reply.of(Outcome.NOT_APPLIED, "The writer's queue is full");
         }
         var deadline = new Deadline(System::nanoTime, command.timeout());
         try {
             while (!call.awaitEnd(Collections.min(List.of(KEEP_ALIVE, deadline.left()))) && !deadline.isOver()) {
                 keepAlive.send();
+                if (!instance.isLeader()) {
+                    // The writer's thread may be busy for longer than the timeout.
+                    calls.failIfWaiting(call, () -> new IOException(MOVED));
+                }
             }
         } finally {
             call.giveUp();

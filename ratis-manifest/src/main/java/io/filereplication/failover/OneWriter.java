@@ -494,7 +494,8 @@ public final class OneWriter<E> implements AutoCloseable {
 
     /**
      * Finishes the writes that have begun, fails the others, and closes the engine and the views. Blocks, without a
-     * quorum until the running commit gives up. An interrupt ends only the wait. Idempotent.
+     * quorum until the running commit gives up. Also waits up to a minute for the results of the commands that this
+     * instance has sent to the leader. An interrupt ends only the wait. Idempotent.
      *
      * <p>If a callback or a call of the engine has run for a minute, its writes fail too, and this method returns. The
      * writer's thread then keeps the engine and the directory until that call ends, so no other writer can start there.
@@ -505,6 +506,7 @@ public final class OneWriter<E> implements AutoCloseable {
         try {
             if (!isWritersThread()) {
                 watchdog.join();
+                commands.awaitReplies(); // the program closes its node next, which would lose them
             }
         } catch (InterruptedException _) {
             Thread.currentThread().interrupt();

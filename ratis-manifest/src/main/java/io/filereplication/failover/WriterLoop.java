@@ -251,7 +251,7 @@ final class WriterLoop<E> {
         }
     }
 
-    /** Only a failure of the commit itself can leave the outcome open, whatever a callback has thrown. */
+    /** Only a failure in or after the commit can leave the outcome open, whatever a callback has thrown. */
     private void commit(Tenure<E> open, FileChange change, long beginNanos) throws Exception {
         List<Call<E>> begun = calls.begun();
         for (Call<E> call : begun) {
@@ -260,6 +260,12 @@ final class WriterLoop<E> {
         List<Call<E>> changing = begun.stream().filter(Call::mayHaveChanged).toList();
         try {
             open.commit(change);
+            if (!changing.isEmpty()) {
+                streak.published();
+            }
+            // Counted before the results, because a caller that has returned would count twice.
+            next = gatheringAfter(begun.size(), Duration.ofNanos(clock.nanoTime() - beginNanos));
+            begun.forEach(Call::succeed);
         } catch (OutcomeUnknownException e) {
             calls.fail(changing, () -> e);
             throw e;
@@ -267,12 +273,6 @@ final class WriterLoop<E> {
             calls.fail(changing, () -> Call.unknown(Reasons.of(e)));
             throw e;
         }
-        if (!changing.isEmpty()) {
-            streak.published();
-        }
-        // Counted before the results, because a caller that has returned would count twice.
-        next = gatheringAfter(begun.size(), Duration.ofNanos(clock.nanoTime() - beginNanos));
-        begun.forEach(Call::succeed);
     }
 
     /** The {@link Watchdog} may have told the caller that its call had no effect. */

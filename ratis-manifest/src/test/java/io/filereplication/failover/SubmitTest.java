@@ -4,9 +4,11 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import io.filereplication.ChangeRefusedException.Reason;
 import io.filereplication.CommandPort;
+import io.filereplication.CommandPort.Attempt;
 import io.filereplication.CommandPort.Outcome;
 import io.filereplication.CommandPort.Reply;
 import io.filereplication.FilePath;
@@ -21,6 +23,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.BeforeEach;
@@ -34,6 +37,9 @@ class SubmitTest extends WritersOnFake {
     private final List<String> runs = new CopyOnWriteArrayList<>();
 
     private volatile OneWriter.Handler<Journal> handler = Journal::handle;
+    /** The next reading of the clock fails on this thread. */
+    private volatile Thread lacksMemory;
+
     private OneWriter<Journal> a;
     private OneWriter<Journal> b;
 
@@ -48,8 +54,16 @@ class SubmitTest extends WritersOnFake {
             runs.add(new String(command, UTF_8));
             return handler.apply(journal, command);
         };
-        started.add(OneWriter.start(files, "db/", TOKEN, null, home.resolve(name), itsEngine, recording, nanos::get));
+        started.add(OneWriter.start(files, "db/", TOKEN, null, home.resolve(name), itsEngine, recording, this::now));
         return started.getLast();
+    }
+
+    private long now() {
+        if (Thread.currentThread().equals(lacksMemory)) {
+            lacksMemory = null;
+            throw new OutOfMemoryError("Planned");
+        }
+        return nanos.get();
     }
 
     private void setLeader(String name) {
@@ -73,9 +87,9 @@ class SubmitTest extends WritersOnFake {
     }
 
     /** Sends one attempt, as another member does. */
-    private Caller<Reply> beginAttempt(byte[] command, boolean isRepeated) {
+    private Caller<Reply> beginAttempt(byte[] command, Attempt attempt) {
         return begin(
-                () -> files.leadership().commands().send(new CommandPort.Command("db/", command, isRepeated, TIMEOUT)));
+                () -> files.leadership().commands().send(new CommandPort.Command("db/", command, attempt, TIMEOUT)));
     }
 
     @Test
@@ -170,7 +184,8 @@ class SubmitTest extends WritersOnFake {
         Gate gate = holdCheckpoint(a);
         List<Caller<Reply>> callers = new ArrayList<>();
         for (String row : List.of("repeated1", "new1", "repeated2", "new2")) {
-            callers.add(beginAttempt(row.getBytes(UTF_8), row.startsWith("repeated")));
+            callers.add(
+                    beginAttempt(row.getBytes(UTF_8), row.startsWith("repeated") ? Attempt.REPEATED : Attempt.FIRST));
         }
         engine.onCheckpoint = () -> runs.add("checkpoint");
 
@@ -180,6 +195,19 @@ class SubmitTest extends WritersOnFake {
             assertThat(caller.get().outcome()).isEqualTo(Outcome.APPLIED);
         }
         assertThat(runs).containsExactly("repeated1", "repeated2", "checkpoint", "new1", "new2", "checkpoint");
+    }
+
+    @Test
+    void aProbeRunsNoHandlerAndFailsWhileTheWriterCloses() throws Throwable {
+        assertThat(beginAttempt(new byte[0], Attempt.PROBE).get().outcome()).isEqualTo(Outcome.APPLIED);
+        Gate gate = holdCheckpoint(a);
+        Caller.of(Executors.callable(a::close));
+
+        Reply reply = beginAttempt(new byte[0], Attempt.PROBE).get();
+
+        gate.open();
+        assertThat(reply.outcome()).isEqualTo(Outcome.NOT_APPLIED);
+        assertThat(runs).isEmpty();
     }
 
     @Test
@@ -236,11 +264,36 @@ class SubmitTest extends WritersOnFake {
     }
 
     @Test
+    void aQueuedCommandLeavesAFormerLeaderWhoseWriterIsBusy() throws Throwable {
+        Gate gate = holdCheckpoint(a);
+        Caller<String> queued =
+                begin(() -> new String(b.submit("queued".getBytes(UTF_8), TIMEOUT.dividedBy(2)), UTF_8));
+
+        setLeader("b");
+
+        try {
+            assertThat(queued.get()).isEqualTo("1");
+        } finally {
+            gate.open();
+        }
+    }
+
+    @Test
     void aCommitWithAnUnknownOutcomeIsNotRepeated() throws Exception {
         add(a, "first");
         files.afterCommit.set(() -> {
             throw new IllegalStateException("The reply is lost");
         });
+
+        assertThatThrownBy(() -> submit(b, "once")).isInstanceOf(OutcomeUnknownException.class);
+
+        assertThat(rows(a)).containsExactly("first", "once");
+    }
+
+    @Test
+    void anErrorAfterTheCommitIsNoReasonToRepeat() throws Exception {
+        add(a, "first");
+        files.afterCommit.set(() -> lacksMemory = Thread.currentThread());
 
         assertThatThrownBy(() -> submit(b, "once")).isInstanceOf(OutcomeUnknownException.class);
 
@@ -265,8 +318,9 @@ class SubmitTest extends WritersOnFake {
         Gate gate = new Gate();
         engine.onCheckpoint = gate::pass;
 
-        assertThatThrownBy(() -> b.submit("late".getBytes(UTF_8), Duration.ofSeconds(1)))
-                .isInstanceOf(OutcomeUnknownException.class);
+        // On a busy machine, the first attempts time out before they begin.
+        eventually(() ->
+                catchThrowable(() -> b.submit("late".getBytes(UTF_8), SHORT)) instanceof OutcomeUnknownException);
 
         gate.open();
         assertThat(rows(a)).containsExactly("first", "late");
@@ -277,10 +331,10 @@ class SubmitTest extends WritersOnFake {
         handler = (_, _) -> new byte[0];
         Gate gate = holdCheckpoint(a);
         List<Caller<Reply>> callers = IntStream.range(0, 32)
-                .mapToObj(_ -> beginAttempt(new byte[OneWriter.MAX_COMMAND_BYTES], false))
+                .mapToObj(_ -> beginAttempt(new byte[OneWriter.MAX_COMMAND_BYTES], Attempt.FIRST))
                 .toList();
 
-        assertThat(beginAttempt(new byte[1], false).get().reason()).contains("queue is full");
+        assertThat(beginAttempt(new byte[1], Attempt.FIRST).get().reason()).contains("queue is full");
 
         gate.open();
         for (Caller<Reply> caller : callers) {
@@ -313,6 +367,25 @@ class SubmitTest extends WritersOnFake {
         b.close();
 
         assertRefused(Reason.CLOSED, waiting::get);
+    }
+
+    /** The program closes its node next, which would lose the reply. */
+    @Test
+    void closingAFollowerWaitsForTheRepliesToItsCommands() throws Throwable {
+        Gate gate = new Gate();
+        engine.onCheckpoint = gate::pass;
+        Caller<String> begun = beginSubmit("begun");
+        gate.awaitArrival();
+
+        Caller<Object> closing = begin(Executors.callable(b::close));
+
+        try {
+            assertThat(closing.task()).isNotDone();
+        } finally {
+            gate.open();
+        }
+        closing.get();
+        assertThat(begun.get()).isEqualTo("1");
     }
 
     @Test

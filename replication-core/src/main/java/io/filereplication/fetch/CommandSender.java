@@ -1,5 +1,6 @@
 package io.filereplication.fetch;
 
+import io.filereplication.CommandPort.Attempt;
 import io.filereplication.CommandPort.Command;
 import io.filereplication.CommandPort.Outcome;
 import io.filereplication.CommandPort.Reply;
@@ -18,8 +19,8 @@ import org.jspecify.annotations.Nullable;
  * Sends a command to the leader, once. From then on, only an authenticated response shows that the command was not
  * applied. Even the uniform rejection does not, because an attacker can put it in the place of the reply.
  *
- * <p>So a <i>probe</i>, which has no effect, goes first. It finds a leader that is down, has lost the session or takes
- * no commands, while the command can still go elsewhere. Thread-safe.
+ * <p>So a <i>probe</i>, which has no effect, goes first. It finds a leader that is down, has lost the session or has
+ * closed its writer, while the command can still go elsewhere. Thread-safe.
  */
 final class CommandSender {
     /** A reply of this age replaces the probe, so a busy sender needs one round trip. */
@@ -27,7 +28,7 @@ final class CommandSender {
     /** The leader reports the end of the timeout itself, because only it knows whether the command has begun. */
     private static final Duration LAST_REPLY = Duration.ofSeconds(1);
 
-    private record Contact(ClientSession session, Deadline recent) {}
+    private record Contact(ClientSession session, String prefix, Deadline recent) {}
 
     private final PeerSessions sessions;
     private final Scheduler scheduler;
@@ -47,21 +48,20 @@ final class CommandSender {
         try {
             CancellableWait waiting = until(() -> deadline.isOver() || !stillLeads.getAsBoolean());
             session = sessions.session(leader, waiting);
-            if (!hasRecentReply(session)
-                    && exchange(leader, session, null, waiting) instanceof ResponseMessage.AllRejected(var code)) {
-                return code == RefusalCode.MALFORMED ? tooOld(leader) : rejected(leader, code);
+            if (!hasRecentReply(session, command.prefix())) {
+                var probe = new Command(command.prefix(), new byte[0], Attempt.PROBE, Duration.ZERO);
+                Reply reply = exchange(leader, session, probe, waiting);
+                if (reply.outcome() != Outcome.APPLIED) {
+                    return reply;
+                }
             }
         } catch (FetchException | WireException e) {
             return Reply.of(Outcome.NOT_APPLIED, "Cannot reach the leader " + leader + ": " + reasonOf(e));
         }
-        var rest = new Command(command.prefix(), command.bytes(), command.isRepeated(), deadline.left());
+        var rest = new Command(command.prefix(), command.bytes(), command.attempt(), deadline.left());
         var lastReply = new Deadline(scheduler, rest.timeout().plus(LAST_REPLY));
         try {
-            return switch (exchange(leader, session, rest, until(lastReply::isOver))) {
-                case ResponseMessage.Replied(Reply reply) -> reply;
-                case ResponseMessage.AllRejected(var code) -> rejected(leader, code);
-                default -> Reply.of(Outcome.UNKNOWN, leader + " has sent an invalid reply");
-            };
+            return exchange(leader, session, rest, until(lastReply::isOver));
         } catch (FetchException | WireException e) {
             return Reply.of(Outcome.UNKNOWN, "The reply of the leader " + leader + " was lost: " + reasonOf(e));
         }
@@ -71,16 +71,15 @@ final class CommandSender {
         return new CancellableWait(scheduler, () -> isClosed.getAsBoolean() || isOver.getAsBoolean());
     }
 
-    private boolean hasRecentReply(ClientSession session) {
+    private boolean hasRecentReply(ClientSession session, String prefix) {
         Contact contact = latest;
         return contact != null
                 && contact.session().equals(session)
+                && contact.prefix().equals(prefix)
                 && !contact.recent().isOver();
     }
 
-    /** Returns the first message that is no keep-alive. Without a command, sends a probe. */
-    private ResponseMessage exchange(
-            NodeId leader, ClientSession session, @Nullable Command command, CancellableWait waiting)
+    private Reply exchange(NodeId leader, ClientSession session, Command command, CancellableWait waiting)
             throws FetchException, WireException, InterruptedException {
         try (Exchange exchange = sessions.send(leader, session, session.command(command), Lane.COMMANDS)) {
             ResponseMessage message;
@@ -88,11 +87,16 @@ final class CommandSender {
                 // The transport ends the wait for a silent leader.
                 message = exchange.next(waiting, LAST_REPLY.toNanos());
             } while (message == null || message instanceof ResponseMessage.Wait);
+            Reply reply = switch (message) {
+                case ResponseMessage.Replied replied -> replied.reply();
+                case ResponseMessage.AllRejected(var code) -> rejected(leader, code);
+                default -> Reply.of(Outcome.UNKNOWN, leader + " has sent an invalid reply");
+            };
             // A leader that does not apply a command may be stopping.
-            boolean isServed =
-                    message instanceof ResponseMessage.Replied(Reply reply) && reply.outcome() == Outcome.APPLIED;
-            latest = isServed ? new Contact(session, new Deadline(scheduler, RECENT)) : null;
-            return message;
+            latest = reply.outcome() == Outcome.APPLIED
+                    ? new Contact(session, command.prefix(), new Deadline(scheduler, RECENT))
+                    : null;
+            return reply;
         }
     }
 
@@ -102,6 +106,9 @@ final class CommandSender {
     }
 
     private static Reply rejected(NodeId leader, @Nullable RefusalCode code) {
+        if (code == RefusalCode.MALFORMED) {
+            return tooOld(leader);
+        }
         return Reply.of(
                 Outcome.NOT_APPLIED,
                 code == RefusalCode.NOT_MEMBER

@@ -323,18 +323,13 @@ public final class FileServer implements AutoCloseable {
     }
 
     private void reply(
-            CommandPort.@Nullable Command command,
-            CommandPort.Receiver receiver,
-            ResponseSealer response,
-            WatchedChannel out)
+            CommandPort.Command command, CommandPort.Receiver receiver, ResponseSealer response, WatchedChannel out)
             throws IOException, InterruptedException {
-        CommandPort.Reply reply = command == null
-                ? CommandPort.Reply.of(CommandPort.Outcome.APPLIED, "")
-                : receiver.receive(command, () -> {
-                    ByteBuffer wait = ByteBuffer.allocate(Protocol.MAX_RESPONSE_MESSAGE_BYTES);
-                    response.waiting(wait);
-                    sendWatched(wait.flip(), ServeConfig.STALL_TIMEOUT, out);
-                });
+        CommandPort.Reply reply = receiver.receive(command, () -> {
+            ByteBuffer wait = ByteBuffer.allocate(Protocol.MAX_RESPONSE_MESSAGE_BYTES);
+            response.waiting(wait);
+            sendWatched(wait.flip(), ServeConfig.STALL_TIMEOUT, out);
+        });
         sendWatched(response.reply(reply), ServeConfig.STALL_TIMEOUT, out);
     }
 

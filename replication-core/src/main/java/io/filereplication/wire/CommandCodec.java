@@ -3,19 +3,19 @@ package io.filereplication.wire;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.filereplication.CommandPort;
+import io.filereplication.CommandPort.Attempt;
 import io.filereplication.CommandPort.Command;
 import io.filereplication.CommandPort.Outcome;
 import io.filereplication.CommandPort.Reply;
 import java.nio.ByteBuffer;
 import java.time.Duration;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Encodes and decodes the command request and its reply.
  *
  * <pre>
- * The request has the header of a range request, with kind 3 and ffff files. A probe has nothing else. A command has:
- *   0        is repeated             1 byte, 0 or 1
+ * The request has the header of a range request, with kind 3 and ffff files. After the header:
+ *   0        attempt                 1 byte, the position in {@link Attempt}
  *   1        timeout                 8 bytes, in milliseconds
  *   9        prefix                  2 + p bytes: its length, and UTF-8
  *  11 + p    command                 the rest
@@ -33,18 +33,17 @@ final class CommandCodec {
     /** These bytes determine the length of the reply. */
     static final int REPLY_START_BYTES = Protocol.RESPONSE_HEADER_BYTES + Integer.BYTES;
 
+    private static final Attempt[] ATTEMPTS = Attempt.values();
     private static final Outcome[] OUTCOMES = Outcome.values();
 
     private CommandCodec() {}
 
-    /** Writes the part of a request between header and tag. Null stands for a probe. */
-    static ByteBuffer write(@Nullable Command command) {
-        if (command == null) {
-            return ByteBuffer.allocate(0);
-        }
+    /** Writes the part of a request between header and tag. */
+    @SuppressWarnings("EnumOrdinal") // GoldenBytesTest fixes the order
+    static ByteBuffer write(Command command) {
         byte[] prefix = command.prefix().getBytes(UTF_8);
         return ByteBuffer.allocate(1 + 8 + 2 + prefix.length + command.bytes().length)
-                .put((byte) (command.isRepeated() ? 1 : 0))
+                .put((byte) command.attempt().ordinal())
                 .putLong(command.timeout().toMillis())
                 .putShort((short) prefix.length)
                 .put(prefix)
@@ -52,19 +51,17 @@ final class CommandCodec {
                 .flip();
     }
 
-    /** Reads the part of a verified request between header and tag. Returns null for a probe. */
-    static @Nullable Command read(ByteBuffer body) throws WireException {
-        if (!body.hasRemaining()) {
-            return null;
-        }
+    /** Reads the part of a verified request between header and tag. */
+    static Command read(ByteBuffer body) throws WireException {
         FieldReader fields = new FieldReader(body);
-        int isRepeated = fields.u8();
+        int attempt = fields.u8();
         long timeoutMillis = fields.i64();
         String prefix = fields.text(fields.u16());
-        if (isRepeated > 1 || timeoutMillis < 0 || fields.remaining() > CommandPort.MAX_BYTES) {
+        if (attempt >= ATTEMPTS.length || timeoutMillis < 0 || fields.remaining() > CommandPort.MAX_BYTES) {
             throw WireException.malformed("A command has an invalid field");
         }
-        return new Command(prefix, fields.bytes(fields.remaining()), isRepeated == 1, Duration.ofMillis(timeoutMillis));
+        return new Command(
+                prefix, fields.bytes(fields.remaining()), ATTEMPTS[attempt], Duration.ofMillis(timeoutMillis));
     }
 
     static int replyBytes(int length) {

@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.CommandPort;
+import io.filereplication.CommandPort.Attempt;
 import io.filereplication.CommandPort.Command;
 import io.filereplication.CommandPort.Outcome;
 import io.filereplication.CommandPort.Reply;
@@ -33,6 +34,9 @@ class CommandSenderTest extends FetchFixture {
         peer.server()
                 .passCommandsTo(
                         (command, keepAlive) -> {
+                            if (command.attempt() == Attempt.PROBE) {
+                                return Reply.of(Outcome.APPLIED, "");
+                            }
                             received.add(command);
                             return writer.receive(command, keepAlive);
                         },
@@ -40,7 +44,7 @@ class CommandSenderTest extends FetchFixture {
     }
 
     private Reply send(String text) throws InterruptedException {
-        return fetcher.send(PEER, new Command("db/", text.getBytes(UTF_8), false, TIMEOUT), () -> true);
+        return fetcher.send(PEER, new Command("db/", text.getBytes(UTF_8), Attempt.FIRST, TIMEOUT), () -> true);
     }
 
     private void idle() {
@@ -53,14 +57,14 @@ class CommandSenderTest extends FetchFixture {
         bytes[bytes.length - 1] = 7;
         String prefix = "é".repeat(1_536) + "/";
 
-        Reply reply = fetcher.send(PEER, new Command(prefix, bytes, true, TIMEOUT), () -> true);
+        Reply reply = fetcher.send(PEER, new Command(prefix, bytes, Attempt.REPEATED, TIMEOUT), () -> true);
 
         assertThat(reply.outcome()).isEqualTo(Outcome.APPLIED);
         assertThat(reply.bytes()).isEqualTo(bytes);
         assertThat(received)
                 .singleElement()
                 .returns(prefix, Command::prefix)
-                .returns(true, Command::isRepeated)
+                .returns(Attempt.REPEATED, Command::attempt)
                 .returns(TIMEOUT, Command::timeout);
     }
 
@@ -99,6 +103,18 @@ class CommandSenderTest extends FetchFixture {
         assertThat(send("two").outcome()).isEqualTo(Outcome.NOT_APPLIED);
         assertThat(send("two").outcome()).isEqualTo(Outcome.APPLIED);
         assertThat(received).hasSize(2);
+    }
+
+    /** A program closes its writer before its node, and the node may stop between two requests. */
+    @Test
+    void aCommandIsNotSentToALeaderWhoseWriterIsClosed() throws Exception {
+        var waiters = new ManualScheduler();
+        waiters.executeWith(Runnable::run);
+        peer.server().passCommandsTo((command, _) -> Reply.noWriter(PEER, command.prefix()), waiters);
+
+        assertThat(send("one").outcome()).isEqualTo(Outcome.NOT_APPLIED);
+
+        assertThat(network.sentRequests(Lane.COMMANDS)).isOne();
     }
 
     @Test
@@ -146,7 +162,7 @@ class CommandSenderTest extends FetchFixture {
     void onlyAMemberWithTheSecretReachesTheWriter() throws Exception {
         var wrong = new Credentials(
                 ClusterSecrets.of("k1", SampleFiles.content(1, 32)), ServingNode.CLUSTER, ServingNode.GROUP, ME);
-        Reply stranger = fetcher(wrong).send(PEER, new Command("db/", new byte[1], false, TIMEOUT), () -> true);
+        Reply stranger = fetcher(wrong).send(PEER, new Command("db/", new byte[1], Attempt.FIRST, TIMEOUT), () -> true);
         assertThat(stranger.outcome()).isEqualTo(Outcome.NOT_APPLIED);
         send("one");
 

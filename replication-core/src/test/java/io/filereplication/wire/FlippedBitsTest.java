@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.Attributes;
+import io.filereplication.CommandPort.Attempt;
 import io.filereplication.CommandPort.Command;
 import io.filereplication.CommandPort.Outcome;
 import io.filereplication.CommandPort.Reply;
@@ -92,7 +93,7 @@ class FlippedBitsTest {
                 List.of(
                         new Delivery(Wired.request(session), wired.server::open),
                         new Delivery(
-                                session.command(new Command("db/", new byte[3], false, Duration.ZERO))
+                                session.command(new Command("db/", new byte[3], Attempt.FIRST, Duration.ZERO))
                                         .message(),
                                 wired.server::open));
             case REPLY ->
