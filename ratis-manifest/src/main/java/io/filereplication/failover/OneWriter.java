@@ -186,7 +186,9 @@ public final class OneWriter<E> implements AutoCloseable {
 
         NotWriterException(String prefix, @Nullable String address) {
             super("This instance does not write " + prefix
-                    + (address == null ? ", and knows no other writer: try again" : ": send the write to " + address));
+                    + (address == null
+                            ? ", and knows no address of another writer: use submit, or try again on the leader"
+                            : ": send the write to " + address));
             this.address = address;
         }
 

@@ -30,8 +30,7 @@ import java.util.stream.Stream;
 record Checkpoint(Path directory, List<String> names, Verifier verifier) {
     static final String BASE = ".db";
     static final String LOG = ".wal";
-
-    private static final Pattern NAME = Pattern.compile("\\d{12}-\\p{XDigit}{8}\\.(db|wal)");
+    static final Pattern NAME = Pattern.compile("\\d{12}-\\p{XDigit}{8}\\.(db|wal)");
 
     @FunctionalInterface
     interface Verifier {

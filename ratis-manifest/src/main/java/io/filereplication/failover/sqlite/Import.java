@@ -88,9 +88,18 @@ final class Import {
     private static Checkpoint checkpointOf(Path directory) throws IOException {
         Path list = directory.resolveSibling(LIST);
         if (!Files.exists(list)) {
-            return Checkpoint.in(directory, (_, _) -> {}); // a view has no digests
+            Checkpoint view = Checkpoint.in(directory, (_, _) -> {}); // a view has no digests
+            if (!view.names().stream().allMatch(Checkpoint.NAME.asMatchPredicate())) {
+                throw new IOException("It has other files than those of a SqliteDatabase: name one backup,"
+                        + " such as backups/2026-12-24T18-59-53Z, or a database file");
+            }
+            return view;
         }
-        SortedMap<String, Sha256> digests = readList(list, directory.getFileName() + "/");
+        String prefix = directory.getFileName() + "/";
+        SortedMap<String, Sha256> digests = readList(list, prefix);
+        if (digests.isEmpty()) {
+            throw new IOException("The backup has no files below " + prefix + ": use another backup");
+        }
         return new Checkpoint(directory, List.copyOf(digests.keySet()), (name, found) -> {
             if (!found.equals(digests.get(name))) {
                 throw new IOException(name + " does not have the SHA-256 in the backup's list: use another backup");

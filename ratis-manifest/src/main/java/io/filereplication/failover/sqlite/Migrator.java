@@ -133,14 +133,14 @@ final class Migrator {
     private static final class OneConnection extends SQLiteDataSource {
         private final Connection shared;
 
+        @SuppressWarnings("ReferenceEquality")
         OneConnection(Connection connection) {
             shared = (Connection) Proxy.newProxyInstance(
                     Migrator.class.getClassLoader(), new Class<?>[] {Connection.class}, (proxy, method, arguments) -> {
                         try {
                             return switch (method.getName()) {
                                 case "close" -> null;
-                                case "equals" ->
-                                    System.identityHashCode(arguments[0]) == System.identityHashCode(proxy);
+                                case "equals" -> arguments[0] == proxy;
                                 default -> method.invoke(connection, arguments);
                             };
                         } catch (InvocationTargetException e) {

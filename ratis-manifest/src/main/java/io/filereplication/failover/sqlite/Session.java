@@ -100,7 +100,10 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
         }
     }
 
-    /** Returns {@code work} with a time limit, after which SQLite interrupts its statements. */
+    /**
+     * Returns {@code work} with a time limit, after which SQLite interrupts its statements. It gets no generated keys,
+     * because the driver's search for them cannot be interrupted, and takes quadratic time in a long {@code WITH}.
+     */
     <R extends @Nullable Object> SqliteDatabase.Work<R> limited(SqliteDatabase.Work<R> work, Duration limit) {
         return guarded -> {
             var deadline = new Deadline(System::nanoTime, limit);
@@ -110,9 +113,11 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
                     return deadline.isOver() ? 1 : 0;
                 }
             });
+            connection.getConnectionConfig().setGetGeneratedKeys(false);
             try {
                 return work.apply(guarded);
             } finally {
+                connection.getConnectionConfig().setGetGeneratedKeys(true);
                 ProgressHandler.clearHandler(connection);
             }
         };

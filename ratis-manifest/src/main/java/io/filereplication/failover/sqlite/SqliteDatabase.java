@@ -71,6 +71,7 @@ public final class SqliteDatabase implements AutoCloseable {
      * The connection of the callback that runs on this thread. Inner queries share it, because they would lack the
      * changes of a write, or wait for the copy that their own query holds. A write of this thread ends the sharing.
      */
+    @SuppressWarnings("ThreadLocalUsage") // each database has its own callbacks, and no value outlives one
     private final ThreadLocal<@Nullable Connection> enclosing = new ThreadLocal<>();
 
     private final FileReplication files;

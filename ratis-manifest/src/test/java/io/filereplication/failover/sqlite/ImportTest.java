@@ -77,8 +77,16 @@ class ImportTest extends TwoInstances {
         assertRejected(Files.writeString(file, "text ".repeat(1000)), "SQLITE_NOTADB");
         assertRejected(Files.writeString(file, ""), "no table");
         assertRejected(home.resolve("absent.db"), "absent.db");
+    }
+
+    @Test
+    void aDirectoryOfBackupsAndABackupWithoutTheDatabaseAreRejectedWithAdvice() throws Exception {
+        Path other = Files.createDirectory(home.resolve("other"));
+        BackupList.write(new Backup(other, "", 0, 0, 1, 0, ""), List.of());
+
+        assertRejected(home, "name one backup");
+        assertRejected(other, "has no files below db/");
         assertRejected(Files.createDirectory(home.resolve("empty")), "no table");
-        assertRejected(home, "belongs to no SqliteDatabase");
     }
 
     @ParameterizedTest
@@ -123,10 +131,15 @@ class ImportTest extends TwoInstances {
     }
 
     @Test
-    void aFollowerNamesTheWriter() throws Exception {
+    void aFollowerNamesTheWriterOrTheWayWithoutAnAddress() throws Exception {
         Path backup = backUp();
 
-        assertThatThrownBy(() -> b.restore(backup)).isInstanceOf(OneWriter.NotWriterException.class);
+        assertThatThrownBy(() -> b.restore(backup))
+                .isInstanceOf(OneWriter.NotWriterException.class)
+                .hasMessageEndingWith("to a");
+        try (SqliteDatabase follower = SqliteDatabase.open(files, "other", home.resolve("c"))) {
+            assertThatThrownBy(follower::vacuum).hasMessageContainingAll("submit", "on the leader");
+        }
     }
 
     private Path ordinaryFile(String pragma) throws Exception {

@@ -12,6 +12,7 @@ import io.filereplication.FilePath;
 import io.filereplication.failover.OneWriter;
 import java.io.IOException;
 import java.math.BigDecimal;
+import java.sql.Statement;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.HexFormat;
@@ -124,6 +125,20 @@ class SubmitTest extends TwoInstances {
                 .isInstanceOfAny(SQLiteException.class, IOException.class);
 
         assertThat(b.submit(Sql.of(ALL)).getFirst().rows()).isEmpty();
+    }
+
+    /** The driver's search for generated keys would take many minutes in this text. */
+    @Test
+    void aLongWithClauseDoesNotBlockTheWriter() throws Exception {
+        Sql many = Sql.of("WITH n (i) AS (VALUES " + "(1), ".repeat(100_000) + "(1)) SELECT count(*) FROM n");
+
+        assertThat(b.submit(many).getFirst().rows()).containsExactly(List.of(100_001L));
+        assertThat(a.<Long>write(connection -> {
+                    Statement statement = connection.createStatement();
+                    statement.executeUpdate("INSERT INTO t (rowid) VALUES (7)");
+                    return statement.getGeneratedKeys().getLong(1);
+                }))
+                .isEqualTo(7);
     }
 
     /** Instances of different releases exchange these bytes. */
