@@ -349,7 +349,10 @@ public final class SourceTree implements AutoCloseable {
 
     private Spool.Cursor<StampedFile> stampedSources() throws IOException {
         Spool.Cursor<LocalFile> all = sources();
-        return () -> all.next() instanceof LocalFile next ? next.stamped() : null;
+        return () -> {
+            LocalFile next = all.next();
+            return next == null ? null : next.stamped();
+        };
     }
 
     /** Returns the sources in path order. A name that a list repeats occurs once, with its first position. */
