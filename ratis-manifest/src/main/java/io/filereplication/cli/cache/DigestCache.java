@@ -105,7 +105,7 @@ public final class DigestCache implements AutoCloseable {
         Spool.Cursor<StampedFile> read() throws IOException;
     }
 
-    /** What happens to the records of the files that a command has not found. */
+    /** Decides about the records of the files that a command has not found. */
     public enum Others {
         /** The command has seen only a part of the directory. */
         KEEP,

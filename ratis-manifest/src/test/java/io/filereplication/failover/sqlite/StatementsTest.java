@@ -23,7 +23,7 @@ import org.sqlite.SQLiteErrorCode;
 import org.sqlite.SQLiteException;
 
 /** The follower submits. */
-class SubmitTest extends TwoInstances {
+class StatementsTest extends TwoInstances {
     private static final Sql FIRST = Sql.of("INSERT INTO t VALUES (1)");
 
     @BeforeEach
