@@ -210,9 +210,9 @@ public class InMemoryFileReplication implements FileReplication {
     }
 
     private static final class ChosenLeader implements Leadership, CommandPort {
-        private record Writer(String instance, String prefix) {}
+        private record Recipient(String instance, String prefix) {}
 
-        private final Map<Writer, Receiver> receivers = new ConcurrentHashMap<>();
+        private final Map<Recipient, Receiver> receivers = new ConcurrentHashMap<>();
         /** Null before the first choice. */
         final AtomicReference<Optional<String>> choice = new AtomicReference<>();
         /** The address of each open hold. */
@@ -258,21 +258,21 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public void addReceiver(String instance, String prefix, Receiver receiver) {
-            receivers.put(new Writer(instance, prefix), receiver);
+            receivers.put(new Recipient(instance, prefix), receiver);
         }
 
         @Override
         public void removeReceiver(String instance, String prefix, Receiver receiver) {
-            receivers.remove(new Writer(instance, prefix), receiver);
+            receivers.remove(new Recipient(instance, prefix), receiver);
         }
 
         @Override
         public Reply send(Command command) throws IOException, InterruptedException {
             String leader = Objects.requireNonNull(choice.get()).orElse(null);
             if (leader == null) {
-                return Reply.of(Outcome.NOT_APPLIED, "No instance leads");
+                return Reply.of(CommandPort.Outcome.NOT_APPLIED, "No instance leads");
             }
-            Receiver receiver = receivers.get(new Writer(leader, command.prefix()));
+            Receiver receiver = receivers.get(new Recipient(leader, command.prefix()));
             return receiver == null
                     ? Reply.noWriter(leader, command.prefix())
                     : receiver.receive(command, KeepAlive.NONE);
