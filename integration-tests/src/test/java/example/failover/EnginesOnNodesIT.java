@@ -13,6 +13,7 @@ import io.filereplication.cluster.TestCluster;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.testing.FreePorts;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.net.http.HttpClient;
@@ -179,7 +180,8 @@ class EnginesOnNodesIT extends EngineContract {
             Store store = Store.Engine.valueOf(args[0])
                     .start(new Checkpoints(Path.of(args[4])).keepFrom(node.files()), name, home.resolve("db"));
 
-            HttpServer server = HttpServer.create(new InetSocketAddress("127.0.0.1", Integer.parseInt(args[3])), 0);
+            HttpServer server = HttpServer.create(
+                    new InetSocketAddress(InetAddress.ofLiteral("127.0.0.1"), Integer.parseInt(args[3])), 0);
             server.setExecutor(Executors.newCachedThreadPool());
             server.createContext("/", exchange -> {
                 try (exchange) {

@@ -38,17 +38,15 @@ final class Journal {
     /** A command is the name of a row, unless it is one of these words. The result is the number of rows. */
     byte[] handle(byte[] command) throws IOException {
         String name = new String(command, UTF_8);
-        switch (name) {
+        return switch (name) {
             case "unknown" -> throw new OneWriter.UnknownCommandException("No such command");
             case "refuse" -> throw new OneWriter.UnchangedException("The balance is too low");
             case "throw" -> {
                 add("half");
                 throw new IOException("The row is invalid");
             }
-            default -> {
-                return Integer.toString(add(name)).getBytes(UTF_8);
-            }
-        }
+            default -> Integer.toString(add(name)).getBytes(UTF_8);
+        };
     }
 
     void remove(String name) throws IOException {

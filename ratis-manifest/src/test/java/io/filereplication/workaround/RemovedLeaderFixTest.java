@@ -78,7 +78,7 @@ class RemovedLeaderFixTest {
     @Test
     void theCloseOfTheServerEndsTheGroupAlthoughThePluginClosesFirst() throws Exception {
         StateMachine lateMachine = new BlockingStateMachine() {
-            /** Delays the deadlock until the plugin has closed, so that none of its polls can end it. */
+            // Delays the deadlock until the plugin has closed, so that none of its polls can end it.
             @Override
             public void notifyNotLeader(Collection<TransactionContext> pending) {
                 RaftServer server = getServer().join();

@@ -2,6 +2,7 @@ package io.filereplication.failover.sqlite;
 
 import static io.filereplication.failover.sqlite.Works.rows;
 import static io.filereplication.failover.sqlite.Works.update;
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
@@ -85,7 +86,7 @@ class LogTest {
                 .start();
 
         assertThat(other.waitFor(3, TimeUnit.MINUTES)).isTrue();
-        assertThat(new String(other.getInputStream().readAllBytes())).contains("SQLITE_BUSY");
+        assertThat(new String(other.getInputStream().readAllBytes(), UTF_8)).contains("SQLITE_BUSY");
     }
 
     static final class Intruder {
