@@ -242,6 +242,15 @@ public interface FileChange extends AutoCloseable {
     FileChange expect(FilePath path, @Nullable FileEntry present);
 
     /**
+     * Allows the commit to return before the put file {@code path} is published on this node. The file is as durable as
+     * any other, and views wait for it.
+     */
+    @Internal
+    default FileChange publishInBackground(FilePath path) {
+        return this;
+    }
+
+    /**
      * Attaches bytes for an application whose own state machine contains the manifest. The application receives the
      * bytes if the change takes effect.
      */

@@ -41,6 +41,9 @@ public interface Leadership {
     /** Ends the report of {@link #addWriter}. Call this when the writer can no longer commit. */
     void removeWriter(String prefix);
 
+    /** Tells {@code listener} of the later changes of the manifest, until the result is run. */
+    Runnable listen(ManifestListener listener);
+
     /** The way from a writer of this node to the writer of the leader. */
     CommandPort commands();
 }

@@ -16,6 +16,7 @@ import io.filereplication.FollowedViews;
 import io.filereplication.GroupId;
 import io.filereplication.Internal;
 import io.filereplication.Leadership;
+import io.filereplication.ManifestListener;
 import io.filereplication.NodeId;
 import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
@@ -209,7 +210,7 @@ public class InMemoryFileReplication implements FileReplication {
         return leader;
     }
 
-    private static final class ChosenLeader implements Leadership, CommandPort {
+    private final class ChosenLeader implements Leadership, CommandPort {
         private record Recipient(String instance, String prefix) {}
 
         private final Map<Recipient, Receiver> receivers = new ConcurrentHashMap<>();
@@ -250,6 +251,12 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public void removeWriter(String prefix) {}
+
+        @Override
+        public Runnable listen(ManifestListener listener) {
+            manifest.addListener(listener);
+            return () -> manifest.removeListener(listener);
+        }
 
         @Override
         public CommandPort commands() {

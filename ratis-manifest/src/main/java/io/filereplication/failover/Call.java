@@ -32,9 +32,19 @@ abstract sealed class Call<E> {
     private final CompletableFuture<@Nullable Void> outcome = new CompletableFuture<>();
 
     private volatile boolean hasGivenUp;
+    private volatile boolean isCommitted;
 
     /** Returns true if a commit whose outcome is unknown may have the effect of this call. */
     abstract boolean mayHaveChanged();
+
+    /** The log has the effect of this call, so no later failure may say that it had none. */
+    void markCommitted() {
+        isCommitted = true;
+    }
+
+    boolean isCommitted() {
+        return isCommitted;
+    }
 
     /** Lets the caller take its result. Only a commit allows that. */
     void succeed() {

@@ -1,5 +1,6 @@
 package io.filereplication.failover;
 
+import io.filereplication.log.Reasons;
 import io.filereplication.time.Deadline;
 import java.io.IOException;
 import java.util.ArrayDeque;
@@ -65,7 +66,7 @@ final class CallQueue<E> {
     void fail(List<? extends Call<E>> calls, Supplier<IOException> failure) {
         for (Call<E> call : calls) {
             withdraw(call);
-            call.fail(failure.get());
+            call.fail(call.isCommitted() ? Call.unknown(Reasons.of(failure.get())) : failure.get());
         }
     }
 

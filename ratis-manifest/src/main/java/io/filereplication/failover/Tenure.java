@@ -29,15 +29,21 @@ import org.slf4j.LoggerFactory;
 /**
  * One token, and the engine that was opened after it. After any failure, close the tenure: its engine may differ from
  * the published files. The next token also fences a commit whose outcome is unknown. Not thread-safe.
+ *
+ * <p>A log of a {@link LogEngine} is useless without all earlier files. So a write is acknowledged only if no other
+ * program has changed a file below the prefix between the last listing and the write's commit.
  */
 final class Tenure<E> implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Tenure.class);
     private static final Duration CHECKOUT_TIMEOUT = Duration.ofMinutes(1);
+    private static final int MAX_REPAIRS = 3;
 
     private final Instance instance;
-    private final OneWriter.Engine<E> engine;
+    private final WatchedEngine<E> engine;
     private final FileEntry token;
     private final KnownFiles known = new KnownFiles();
+    private final PrefixWatch watch;
+    private final Runnable endWatch;
 
     /** The immutable files that the next commit puts, by their names. */
     private final Map<String, CheckpointFile> unpublished = new HashMap<>();
@@ -47,10 +53,12 @@ final class Tenure<E> implements AutoCloseable {
     private @Nullable E opened;
 
     /** {@code token} must be committed. Call {@link #open} or {@link #restore} next. */
-    Tenure(Instance instance, OneWriter.Engine<E> engine, FileEntry token) {
+    Tenure(Instance instance, WatchedEngine<E> engine, FileEntry token) {
         this.instance = instance;
         this.engine = engine;
         this.token = token;
+        watch = new PrefixWatch(instance.prefix());
+        endWatch = engine.keepsLogs() ? instance.files().leadership().listen(watch) : () -> {};
     }
 
     FileEntry token() {
@@ -117,8 +125,38 @@ final class Tenure<E> implements AutoCloseable {
         opened = engine.open(work);
     }
 
+    /** Adds the writes since the last commit to {@code change}. */
+    void addWrites(FileChange change) throws Exception {
+        // Readers use the views, which wait for the log themselves.
+        LogEngine.Sink sink = (name, log) -> change.publishInBackground(put(change, name, log));
+        if (needsRepair() || !engine.addLog(engine(), sink)) {
+            addCheckpoint(change);
+        }
+    }
+
+    private boolean needsRepair() {
+        return engine.keepsLogs() && watch.isDisturbed();
+    }
+
+    /**
+     * Commits a new base if another program has changed the files of a {@link LogEngine}. Returns false if such changes
+     * continue. The engine then still has all writes, so keep the tenure.
+     */
+    boolean repair() throws Exception {
+        for (int repairs = 0; repairs < MAX_REPAIRS && needsRepair(); repairs++) {
+            try (FileChange change = instance.files().change()) {
+                addCheckpoint(change);
+                commit(change);
+            }
+        }
+        return !needsRepair();
+    }
+
     /** Lets the engine make a checkpoint, and adds its difference from the registered files to {@code change}. */
-    void addCheckpoint(FileChange change) throws Exception {
+    private void addCheckpoint(FileChange change) throws Exception {
+        if (needsRepair()) {
+            LOG.warn("Another program has changed files below {}, so the writer replaces them", instance.prefix());
+        }
         Path checkpoint = engine.checkpoint(engine(), instance.temporary().resolve("scratch"));
         FileTime now = Files.getLastModifiedTime(instance.temporary());
         Map<String, FileEntry> obsolete = registeredByName();
@@ -136,6 +174,7 @@ final class Tenure<E> implements AutoCloseable {
     }
 
     private Map<String, FileEntry> registeredByName() {
+        watch.reset();
         Map<String, FileEntry> files = new HashMap<>();
         instance.registered().forEach(file -> files.put(instance.nameOf(file), file));
         return files;
@@ -147,7 +186,7 @@ final class Tenure<E> implements AutoCloseable {
             change.expect(instance.token(), token); // counts towards the limits
             deletes.forEach(file -> change.delete(file.path()));
             for (CheckpointFile file : puts) {
-                change.put(FilePath.of(instance.prefix() + file.name()), file.path());
+                put(change, file.name(), file.path());
             }
         } catch (InvalidFilePathException e) {
             throw e;
@@ -163,6 +202,13 @@ final class Tenure<E> implements AutoCloseable {
             }
         }
         readAt = emptyTemporary();
+    }
+
+    private FilePath put(FileChange change, String name, Path source) throws IOException, StorageException {
+        FilePath path = FilePath.of(instance.prefix() + name);
+        change.put(path, source);
+        watch.expect(path);
+        return path;
     }
 
     /** Returns the present time of the file system, whose clock is coarser than Java's. */
@@ -183,6 +229,7 @@ final class Tenure<E> implements AutoCloseable {
 
     @Override
     public void close() {
+        endWatch.run();
         try {
             if (opened != null) {
                 engine.close(opened);

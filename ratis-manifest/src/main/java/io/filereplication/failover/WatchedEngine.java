@@ -68,6 +68,16 @@ final class WatchedEngine<E> implements OneWriter.Engine<E> {
         return watch("Engine.checkpoint", calls.begun(), () -> engine.checkpoint(opened, scratch));
     }
 
+    boolean keepsLogs() {
+        return engine instanceof LogEngine;
+    }
+
+    /** See {@link LogEngine#addLog}. Returns false for any other engine. */
+    boolean addLog(E opened, LogEngine.Sink sink) throws Exception {
+        return engine instanceof LogEngine<E> logs
+                && watch("Engine.checkpoint", calls.begun(), () -> logs.addLog(opened, sink));
+    }
+
     @Override
     public void close(E opened) throws Exception {
         watch("Engine.close", List.of(), () -> {

@@ -117,6 +117,9 @@ final class WriterLoop<E> {
     private void write(List<Call.Callback<E, ?>> callbacks, @Nullable FileEntry token) {
         try {
             openIfDue(token);
+            if (tenure != null && callbacks.isEmpty()) {
+                var _ = tenure.repair(); // without waiting for a write, because a successor would have only the files
+            }
         } catch (Throwable e) {
             calls.fail(callbacks, () -> notApplied(e));
             recover(e);
@@ -190,7 +193,7 @@ final class WriterLoop<E> {
     /** A command may have left the engine unable to make a checkpoint. Only a batch of its own can show that. */
     private void addCheckpoint(Tenure<E> open, FileChange change, List<Call<E>> begun) throws Exception {
         try {
-            open.addCheckpoint(change);
+            open.addWrites(change);
         } catch (StorageException | ChangeRefusedException e) {
             throw e; // a failure of the node
         } catch (Throwable e) {
@@ -261,7 +264,11 @@ final class WriterLoop<E> {
         try {
             open.commit(change);
             if (!changing.isEmpty()) {
+                changing.forEach(Call::markCommitted);
                 streak.published();
+                if (!open.repair()) {
+                    calls.fail(changing, this::disturbed);
+                }
             }
             // Counted before the results, because a caller that has returned would count twice.
             next = gatheringAfter(begun.size(), Duration.ofNanos(clock.nanoTime() - beginNanos));
@@ -273,6 +280,10 @@ final class WriterLoop<E> {
             calls.fail(changing, () -> Call.unknown(Reasons.of(e)));
             throw e;
         }
+    }
+
+    private IOException disturbed() {
+        return new IOException("Another program keeps changing the files below " + instance.prefix() + ": stop it");
     }
 
     /** The {@link Watchdog} may have told the caller that its call had no effect. */

@@ -4,7 +4,9 @@ import io.filereplication.ChangeRefusedException;
 import io.filereplication.CommandPort;
 import io.filereplication.FilePath;
 import io.filereplication.Leadership;
+import io.filereplication.ManifestListener;
 import io.filereplication.Problem;
+import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.Takeover;
 import java.util.Map;
 import java.util.Optional;
@@ -14,13 +16,20 @@ import org.jspecify.annotations.Nullable;
 /** Connects the program's {@code OneWriter}s to the leadership and the status of their group. */
 final class WriterLeadership implements Leadership {
     private final GroupContext context;
+    private final Manifest manifest;
     private final GroupLeadership leadership;
     private final Takeover takeover;
     private final CommandPort commands;
     private final Map<FilePath, Problem> problems = new ConcurrentSkipListMap<>();
 
-    WriterLeadership(GroupContext context, GroupLeadership leadership, Takeover takeover, CommandPort commands) {
+    WriterLeadership(
+            GroupContext context,
+            Manifest manifest,
+            GroupLeadership leadership,
+            Takeover takeover,
+            CommandPort commands) {
         this.context = context;
+        this.manifest = manifest;
         this.leadership = leadership;
         this.takeover = takeover;
         this.commands = commands;
@@ -54,6 +63,12 @@ final class WriterLeadership implements Leadership {
     @Override
     public void removeWriter(String prefix) {
         leadership.writers.remove(prefix);
+    }
+
+    @Override
+    public Runnable listen(ManifestListener listener) {
+        manifest.addListener(listener);
+        return () -> manifest.removeListener(listener);
     }
 
     @Override

@@ -99,7 +99,7 @@ final class LocalCommit {
     final CompletableFuture<Void> settled = result.handle((entries, failure) -> null);
     /** The targets of moves and copies. For them, a holder may trust a registered file. */
     final Set<FilePath> reused = new HashSet<>();
-    /** The targets of copies in the background. The caller does not wait until they are published. */
+    /** The caller does not wait until these files are published, such as the targets of copies in the background. */
     final Set<FilePath> unawaited = new HashSet<>();
     /** True if the hold requests have a lower priority than those of other changes. */
     boolean isPartOfTree;

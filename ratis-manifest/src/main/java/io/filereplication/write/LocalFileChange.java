@@ -237,6 +237,12 @@ final class LocalFileChange extends ChangeDraft {
         return this;
     }
 
+    @Override
+    public FileChange publishInBackground(FilePath path) {
+        commit.unawaited.add(path);
+        return this;
+    }
+
     /** Gives this change's hold requests a lower priority than those of other changes. */
     LocalFileChange partOfTree() {
         commit.isPartOfTree = true;

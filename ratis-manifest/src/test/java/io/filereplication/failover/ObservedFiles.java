@@ -1,14 +1,18 @@
 package io.filereplication.failover;
 
 import io.filereplication.FileChange;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
 import io.filereplication.FollowedViews;
 import io.filereplication.Leadership;
+import io.filereplication.ManifestListener;
 import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.client.InMemoryFileReplication;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 
@@ -16,12 +20,18 @@ import java.util.concurrent.atomic.AtomicReference;
 class ObservedFiles extends InMemoryFileReplication {
     /** Runs once, when the next change begins. */
     final AtomicReference<Runnable> beforeChange = new AtomicReference<>(() -> {});
+    /** Runs once, when the next file has been added to a change. */
+    final AtomicReference<Runnable> afterPut = new AtomicReference<>(() -> {});
     /** Runs once, when the next commit has taken effect. */
     final AtomicReference<Runnable> afterCommit = new AtomicReference<>(() -> {});
 
     final AtomicInteger handOvers = new AtomicInteger();
     final AtomicInteger reports = new AtomicInteger();
+    final AtomicInteger listings = new AtomicInteger();
     private volatile Problem problem;
+
+    /** The last listener that a writer has added. */
+    volatile ManifestListener listener;
 
     /** If set, {@link FollowedViews#acquire} returns it. */
     volatile FollowedViews.Lease laggingLease;
@@ -38,9 +48,17 @@ class ObservedFiles extends InMemoryFileReplication {
         return observe(FileChange.class, super.change(), (method, _, result) -> {
             if (method.equals("commit")) {
                 afterCommit.getAndSet(() -> {}).run();
+            } else if (method.equals("put")) {
+                afterPut.getAndSet(() -> {}).run();
             }
             return result;
         });
+    }
+
+    @Override
+    public List<FileEntry> list(String prefix, FilePath after, int limit) {
+        listings.incrementAndGet();
+        return super.list(prefix, after, limit);
     }
 
     @Override
@@ -51,6 +69,8 @@ class ObservedFiles extends InMemoryFileReplication {
             } else if (method.equals("report")) {
                 problem = (Problem) arguments[1];
                 reports.incrementAndGet();
+            } else if (method.equals("listen")) {
+                listener = (ManifestListener) arguments[0];
             }
             return result;
         });

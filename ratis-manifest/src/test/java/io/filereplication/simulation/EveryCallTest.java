@@ -3,6 +3,7 @@ package io.filereplication.simulation;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.FileChange;
+import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
@@ -27,6 +28,8 @@ final class EveryCallTest {
         unused.removeIf(method -> Modifier.isStatic(method.getModifiers()));
         // Returns a part of the plugin, which the simulation does not have. OneWriterOnNodesTest uses the real one.
         unused.remove(FileReplication.class.getMethod("leadership"));
+        // Only that writer calls this method. SqliteOnNodesTest covers it.
+        unused.remove(FileChange.class.getMethod("publishInBackground", FilePath.class));
         // The simulation has no status either. ProblemListTest uses the real one.
         unused.remove(FileReplication.class.getMethod("reportProblems", Supplier.class));
 

@@ -13,7 +13,10 @@ import java.sql.SQLTimeoutException;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Objects;
+import java.util.SequencedMap;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -141,12 +144,24 @@ final class Readers {
             return false;
         }
         reader.closeSessions();
-        List<String> names = files.stream().map(this::nameOf).toList();
+        SequencedMap<String, FileEntry> tail = filesFrom(reader.copy.last, files);
         reader.copy.advance(new Checkpoint(
                 lease.directory().resolve(prefix),
-                names,
-                (name, found) -> verifier.verify(files.get(names.lastIndexOf(name)), found)));
+                List.copyOf(tail.keySet()),
+                (name, found) -> verifier.verify(Objects.requireNonNull(tail.get(name)), found)));
         return true;
+    }
+
+    /** Returns the file {@code start} and the later ones by their names, or all if none has that name. */
+    private SequencedMap<String, FileEntry> filesFrom(@Nullable String start, List<FileEntry> files) {
+        SequencedMap<String, FileEntry> tail = new LinkedHashMap<>();
+        for (FileEntry file : files.reversed()) {
+            tail.putFirst(nameOf(file), file);
+            if (nameOf(file).equals(start)) {
+                break;
+            }
+        }
+        return tail;
     }
 
     private String nameOf(FileEntry file) {

@@ -1,13 +1,15 @@
 package io.filereplication.failover.sqlite;
 
+import io.filereplication.StorageException;
 import io.filereplication.disk.Trees;
+import io.filereplication.failover.LogEngine;
 import io.filereplication.failover.OneWriter;
 import java.io.IOException;
-import java.io.RandomAccessFile;
 import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
@@ -17,7 +19,7 @@ import org.sqlite.SQLiteConnection;
 import org.sqlite.SQLiteLimits;
 
 /** Runs the writer's database, which serves no queries. Only the writer's thread uses it. */
-final class SqliteEngine implements OneWriter.Engine<SqliteEngine.Live> {
+final class SqliteEngine implements LogEngine<SqliteEngine.Live> {
     private static final int MAX_CHANGED_FILES = 10_000;
     /** The base and its logs. One change can delete them, put as many files of a backup, and expect the token. */
     static final int MAX_FILES = (MAX_CHANGED_FILES - 1) / 2;
@@ -49,7 +51,13 @@ final class SqliteEngine implements OneWriter.Engine<SqliteEngine.Live> {
 
     @Override
     public Path checkpoint(Live live, Path scratch) throws IOException, SQLException {
-        return live.publish();
+        live.writeBase(Files.createDirectory(scratch));
+        return scratch;
+    }
+
+    @Override
+    public boolean addLog(Live live, Sink sink) throws IOException, SQLException, StorageException {
+        return live.addLog(sink);
     }
 
     @Override
@@ -71,7 +79,7 @@ final class SqliteEngine implements OneWriter.Engine<SqliteEngine.Live> {
         private static final String PIN_LOG = "BEGIN; PRAGMA user_version";
 
         private final Copy copy;
-        private final Path directory;
+        private final Path checkedOut;
         /** Pins the log, and makes the checkpoints. No callback gets it. */
         private final Connection keeper;
         /** Stays open, because closing any channel of a file releases SQLite's lock on it. */
@@ -85,11 +93,11 @@ final class SqliteEngine implements OneWriter.Engine<SqliteEngine.Live> {
 
         private Live(Copy copy, Checkpoint checkpoint) throws IOException, SQLException {
             this.copy = copy;
-            directory = checkpoint.directory();
+            checkedOut = checkpoint.directory();
             last = Objects.requireNonNull(copy.last);
             files = checkpoint.names().size();
             for (String name : checkpoint.names()) {
-                budgetBytes += Files.size(directory.resolve(name)) * (name.endsWith(Checkpoint.BASE) ? 1 : -1);
+                budgetBytes += Files.size(checkedOut.resolve(name)) * (name.endsWith(Checkpoint.BASE) ? 1 : -1);
             }
             keeper = copy.connect();
             try {
@@ -140,38 +148,45 @@ final class SqliteEngine implements OneWriter.Engine<SqliteEngine.Live> {
             }
         }
 
-        /** Adds the transactions since the last call to the directory, as a log or as a new base. */
-        private Path publish() throws IOException, SQLException {
-            Copy.execute(keeper, "ROLLBACK");
-            long logBytes = Copy.checkpoint(keeper, "FULL");
-            if (logBytes > 0) {
-                if (files < MAX_FILES && logBytes <= budgetBytes) {
-                    addLog(logBytes);
-                } else {
-                    replaceBase();
-                }
+        private boolean addLog(Sink sink) throws IOException, SQLException, StorageException {
+            long logBytes = applyLog();
+            boolean fits = files < MAX_FILES && logBytes <= budgetBytes;
+            if (logBytes > 0 && fits) {
+                trimLog(logBytes);
+                last = Checkpoint.nameAfter(last, Checkpoint.LOG);
+                sink.put(last, copy.log);
+                budgetBytes -= logBytes;
+                files++;
                 Copy.checkpoint(keeper, "TRUNCATE");
             }
             Copy.execute(keeper, PIN_LOG);
-            return directory;
+            return logBytes == 0 || fits;
         }
 
-        private void addLog(long logBytes) throws IOException {
-            try (RandomAccessFile log = new RandomAccessFile(copy.log.toFile(), "rw")) {
-                log.setLength(logBytes); // a rollback can leave further frames
+        /** Releases the pin, moves the log into the database file, and returns the size of the committed log. */
+        private long applyLog() throws SQLException {
+            Copy.execute(keeper, "ROLLBACK");
+            return Copy.checkpoint(keeper, "FULL");
+        }
+
+        /** A rollback can leave further frames. */
+        private void trimLog(long logBytes) throws IOException {
+            try (FileChannel log = FileChannel.open(copy.log, StandardOpenOption.WRITE)) {
+                if (log.size() < logBytes) {
+                    throw new IOException("Another program has emptied " + copy.log + ": leave this directory alone");
+                }
+                log.truncate(logBytes);
             }
-            last = Checkpoint.nameAfter(last, Checkpoint.LOG);
-            Files.copy(copy.log, directory.resolve(last));
-            budgetBytes -= logBytes;
-            files++;
         }
 
-        private void replaceBase() throws IOException {
-            Trees.delete(directory);
-            Files.createDirectory(directory);
+        private void writeBase(Path target) throws IOException, SQLException {
+            Trees.delete(checkedOut); // its links would keep the space of the former base
+            applyLog();
             last = Checkpoint.nameAfter(last, Checkpoint.BASE);
-            budgetBytes = Files.copy(Channels.newInputStream(channel.position(0)), directory.resolve(last));
+            budgetBytes = Files.copy(Channels.newInputStream(channel.position(0)), target.resolve(last));
             files = 1;
+            Copy.checkpoint(keeper, "TRUNCATE");
+            Copy.execute(keeper, PIN_LOG);
         }
 
         private void close() throws IOException, SQLException {

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
+import io.filereplication.disk.Trees;
 import io.filereplication.failover.OneWriter;
 import io.filereplication.manifest.Change;
 import java.io.IOException;
@@ -130,6 +131,17 @@ class LogTest {
 
         assertThat(names()).hasSize(2);
         assertThat(read()).containsExactly("a");
+    }
+
+    /** SQLite keeps its open file, and notices nothing. */
+    @Test
+    void aLogThatAnotherProgramHasEmptiedIsNotPublished() throws Exception {
+        transaction(update("INSERT INTO t VALUES ('a')"));
+        Files.delete(writer.log);
+        Files.createFile(writer.log);
+
+        assertThatThrownBy(this::checkpoint).hasMessageContaining("has emptied");
+        assertThat(names()).hasSize(1);
     }
 
     /** SQLite may reject the statement, or ignore it. */
@@ -319,7 +331,7 @@ class LogTest {
         assertThat(2 * SqliteEngine.MAX_FILES + 1).isBetween(Change.MAX_OPERATIONS - 1, Change.MAX_OPERATIONS);
     }
 
-    private void publish(String sql) throws IOException, SQLException {
+    private void publish(String sql) throws Exception {
         transaction(update(sql));
         checkpoint();
     }
@@ -328,8 +340,12 @@ class LogTest {
         live.transaction(work);
     }
 
-    private void checkpoint() throws IOException, SQLException {
-        engine.checkpoint(live, home.resolve("scratch"));
+    private void checkpoint() throws Exception {
+        if (!engine.addLog(live, (name, log) -> Files.copy(log, published.resolve(name)))) {
+            Path base = engine.checkpoint(live, home.resolve("scratch"));
+            Trees.delete(published);
+            Files.move(base, published);
+        }
     }
 
     private void reopen() throws IOException, SQLException {

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FileEntry;
+import io.filereplication.FileReplication;
 import io.filereplication.plugin.EmbeddedMember;
 import io.filereplication.plugin.LocalCluster;
 import java.io.IOException;
@@ -37,7 +38,7 @@ class SqliteOnNodesTest {
     }
 
     @Test
-    void aFlippedBitIsRepairedAndTheRowsSurviveTheLossOfTheWriter() throws Exception {
+    void theRowsSurviveAFlippedBitADeletedBaseAndTheLossOfTheWriter() throws Exception {
         EmbeddedMember[] members = {cluster.member("n1"), cluster.member("n2"), cluster.member("n3")};
         for (EmbeddedMember member : members) {
             cluster.start(member.nodeBuilder(cluster.group(members)));
@@ -63,11 +64,15 @@ class SqliteOnNodesTest {
         open(victim);
         assertThat(awaitRows(victim)).containsExactly("balance=1000");
 
+        FileReplication files = cluster.node(victim).files();
+        files.delete(files.list("db/", null, 1).getFirst().path());
+        submit(victim, "UPDATE t SET x = 'balance=2000'");
+
         databases.get(leader).close();
         cluster.stop(leader);
         submit(victim, "INSERT INTO t VALUES ('second')", "CREATE TABLE new_base AS SELECT zeroblob(100000)");
         for (EmbeddedMember follower : followers) {
-            assertThat(awaitRows(follower)).containsExactly("balance=1000", "second");
+            assertThat(awaitRows(follower)).containsExactly("balance=2000", "second");
         }
     }
 
