@@ -21,7 +21,7 @@ import java.util.stream.Stream;
  * this program in its copy of each example, and names the jar of {@code fr} in the variable {@code FR_JAR}.
  *
  * <p>The arguments are the URL that reports the readiness of the README's server, and a text that the README's requests
- * must print.
+ * must print. A third argument {@code --skip-demo} leaves out the demo.
  */
 public final class ReadmeCheck {
     private static final Duration TIMEOUT = Duration.ofMinutes(15);
@@ -53,14 +53,17 @@ public final class ReadmeCheck {
 
     public static void main(String[] args) throws Exception {
         Runtime.getRuntime().addShutdownHook(new Thread(ReadmeCheck::killChildren));
-        new ReadmeCheck().run(args[0], args[1]);
+        new ReadmeCheck().run(args[0], args[1], List.of(args).contains("--skip-demo"));
     }
 
-    private void run(String readinessUrl, String expected) throws Exception {
+    private void run(String readinessUrl, String expected, boolean skipsDemo) throws Exception {
         String readme = Files.readString(Path.of("README.md"));
         StringBuilder responses = new StringBuilder();
         for (MatchResult found : COMMANDS.matcher(readme).results().toList()) {
             if (found.group(1) != null) {
+                if (skipsDemo) {
+                    continue;
+                }
                 Shell demo = start(found.group(1));
                 String output = withoutNumbers(demo.finish());
                 demo.require(withoutNumbers(found.group(2)).lines().allMatch(output::contains), "print other lines");

@@ -34,6 +34,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs namespaces")
 @Tag("root")
+@Tag("long")
 class NetworkNamespaceIT {
     private static final int MIB = 1 << 20;
     private static final Duration TIMEOUT = Duration.ofMinutes(2);

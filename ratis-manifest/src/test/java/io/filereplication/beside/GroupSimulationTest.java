@@ -2,6 +2,7 @@ package io.filereplication.beside;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.testing.Tier;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Optional;
@@ -73,7 +74,7 @@ class GroupSimulationTest {
     @Test
     @Tag("slow")
     void theRulesHoldInManySeeds() {
-        run(Long.getLong("beside.first", 11), Integer.getInteger("beside.seeds", 1_100));
+        run(Long.getLong("beside.first", 11), Integer.getInteger("beside.seeds", Tier.choose(100, 1_100)));
     }
 
     /** A member without a log returns first, while a former member still offers the history of an earlier group. */

@@ -3,12 +3,14 @@ package io.filereplication.membership;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.NodeId;
+import io.filereplication.testing.Tier;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.Set;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -78,9 +80,10 @@ final class LogPaceTest {
 
     @ParameterizedTest
     @ValueSource(ints = {1, 3, 50})
+    @Tag("slow")
     void equallySlowDisksAreNoReasonToHandOver(int writers) {
         for (int millis : List.of(300, 700, 1_000, SLOW, 4_000)) {
-            assertThat(run(3_600, writers, millis, millis, millis))
+            assertThat(run(Tier.choose(600, 3_600), writers, millis, millis, millis))
                     .as("%d ms", millis)
                     .isEmpty();
         }

@@ -1,6 +1,7 @@
 package io.filereplication.orders;
 
 import io.filereplication.orders.Tally.Event;
+import io.filereplication.testing.Tier;
 import java.time.Duration;
 import java.util.EnumSet;
 import java.util.List;
@@ -22,8 +23,8 @@ record Options(long seed, Goals goals, Set<Fault> faults, int groups, int files,
     /** The shortest election timeout, unless {@link Pace} stretches it. */
     static final Duration TIMEOUT = Duration.ofMillis(Integer.getInteger("orders.timeout", 250));
 
-    /** The search of the first tier. */
-    static final Options SHORT = withAllFaults(1, new Goals(600, 40, 6), 8);
+    /** The search that both tiers run. */
+    static final Options SHORT = withAllFaults(1, new Goals(Tier.choose(150, 600), 40, 6), 8);
 
     /** A machine may be this many times as slow as the options expect, both in its goals and in its minutes. */
     private static final int TOLERANCE = 3;

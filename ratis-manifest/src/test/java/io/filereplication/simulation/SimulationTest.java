@@ -2,6 +2,7 @@ package io.filereplication.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.testing.Tier;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -12,8 +13,8 @@ final class SimulationTest {
     /** Only the nightly run sets other seeds. docs/internals/campaigns.md has the command for many more. */
     private static final long FIRST = Long.getLong("simulation.first", 1);
 
-    private static final long SEEDS = 60;
-    private static final long SEEDS_WITH_CALLERS = 25;
+    private static final long SEEDS = Tier.choose(20, 60);
+    private static final long SEEDS_WITH_CALLERS = Tier.choose(8, 25);
     private static final long SEEDS_WITH_STALLS = 6;
     private static final long SEEDS_WITH_PLACEMENTS = 10;
     private static final long SEEDS_WITH_REMOVALS = 6;

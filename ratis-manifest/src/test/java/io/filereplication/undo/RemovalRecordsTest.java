@@ -20,6 +20,7 @@ import io.filereplication.manifest.Change;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Session;
+import io.filereplication.testing.Tier;
 import io.filereplication.time.ManualScheduler;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
@@ -42,6 +43,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The records of one member, with a real manifest, a fake disk and virtual time. */
@@ -491,9 +493,11 @@ class RemovalRecordsTest {
     }
 
     @Test
+    @Tag("slow")
     void aRandomHistoryGivesTheFilesOfAMomentOrADoubtThatHasAReason() {
+        int seeds = Tier.choose(100, 500);
         int answers = 0;
-        for (int seed = 0; seed < 500; seed++) {
+        for (int seed = 0; seed < seeds; seed++) {
             History history = new History(seed);
             try {
                 for (int step = 0; step < 150; step++) {
@@ -504,7 +508,7 @@ class RemovalRecordsTest {
             }
             answers += history.answers;
         }
-        assertThat(answers).isGreaterThan(2_000);
+        assertThat(answers).isGreaterThan(4 * seeds);
     }
 
     @Test

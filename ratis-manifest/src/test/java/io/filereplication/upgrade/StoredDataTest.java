@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.testing.Tier;
 import io.filereplication.Attributes;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileChange;
@@ -149,10 +150,13 @@ class StoredDataTest {
         return archives("application-");
     }
 
+    /** The first tier opens only the oldest archive and the newest one. */
     private static List<Path> archives(String prefix) throws Exception {
         try (Stream<Path> files = Files.list(RELEASED)) {
-            return files.filter(file -> file.getFileName().toString().startsWith(prefix))
+            List<Path> all = files.filter(file -> file.getFileName().toString().startsWith(prefix))
+                    .sorted()
                     .toList();
+            return Tier.choose(List.of(all.getFirst(), all.getLast()), all);
         }
     }
 

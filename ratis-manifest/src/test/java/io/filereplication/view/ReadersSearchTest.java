@@ -8,6 +8,7 @@ import io.filereplication.FollowedViews.Lease;
 import io.filereplication.StorageException;
 import io.filereplication.disk.CopiedViews;
 import io.filereplication.disk.Trees;
+import io.filereplication.testing.Tier;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -19,6 +20,7 @@ import java.util.function.BooleanSupplier;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -27,6 +29,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * Mixes ingest, compaction, retention, leases, backups, pauses and the loss of the leader on a disk that fills up, and
  * checks the promises of {@link FollowedViews} after each tick. {@code -Dreaders.seeds=500} searches longer.
  */
+@Tag("slow")
 class ReadersSearchTest {
     private static final int TICKS_PER_SECOND = 4;
     private static final Duration TICK = Duration.ofSeconds(1).dividedBy(TICKS_PER_SECOND);
@@ -41,7 +44,7 @@ class ReadersSearchTest {
     private int names;
 
     static IntStream seeds() {
-        return IntStream.range(0, Integer.getInteger("readers.seeds", 8));
+        return IntStream.range(0, Integer.getInteger("readers.seeds", Tier.choose(3, 8)));
     }
 
     @AfterEach

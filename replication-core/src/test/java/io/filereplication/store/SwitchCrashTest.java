@@ -10,6 +10,7 @@ import io.filereplication.disk.CountingDisk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.MemoryDisk.Loss;
 import io.filereplication.disk.Names;
+import io.filereplication.testing.Tier;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -115,8 +116,13 @@ final class SwitchCrashTest {
         assertThat(exploration.crashes).hasSizeGreaterThan(20);
     }
 
+    static Stream<Scenario> scenariosOfThisTier() {
+        Set<String> first = Set.of("foreign file at the path", "directory becomes file", "replace twice");
+        return Tier.choose(scenarios().filter(scenario -> first.contains(scenario.name())), scenarios());
+    }
+
     @ParameterizedTest
-    @MethodSource("scenarios")
+    @MethodSource("scenariosOfThisTier")
     @Tag("slow")
     void publishedFilesMatchTheJournalAfterACrashAtAnyStep(Scenario scenario) throws StorageException {
         for (Loss loss : Loss.values()) {
