@@ -10,15 +10,20 @@
 # Two groups have moved from n3 to n2. n1 and n3 have both deleted a group. n3 has deleted a group whose id n1 has used again.
 # Another group with a reused id has moved from n1 to n3, which has renamed the storage root and the log of the earlier group.
 # n1 has the witnesses of a group that has never reached n2 and n3. n2 is in the first replay of a file group that it joins.
+# n2 also joins a file group of which it has only a snapshot, with the members and the term of the sender.
+# The further group of n1 has a SQLite database with a base, several logs and two migrations, and there is a backup from between these.
 set -euo pipefail
 trap 'echo "Line $LINENO failed: $BASH_COMMAND" >&2' ERR
 jar=$(realpath "$1") archive=$(realpath -m "$2")
 source=$(realpath "$(dirname "$0")/../java/io/filereplication/upgrade/StoredApplication.java")
+version=$(sed -n 's|.*<sqlite.version>\(.*\)</.*|\1|p' "$(dirname "$0")/../../../../pom.xml")
+sqlite=$(realpath -e ~/.m2/repository/org/xerial/sqlite-jdbc/"$version/sqlite-jdbc-$version.jar") # from the build
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 
-java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dorg.slf4j.simpleLogger.defaultLogLevel=error -cp "$jar" "$source" "$work"
+java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dorg.slf4j.simpleLogger.defaultLogLevel=error -Dorg.sqlite.tmpdir="$work" \
+    -cp "$jar:$sqlite" "$source" "$work"
 
 for node in n1 n2 n3; do
     for lock in $node/raft/*/in_use.lock; do printf 1@%s $node > "$lock"; done # in place of this machine's name
@@ -41,12 +46,16 @@ done
 for key in history= left=true 'last\.' 'change\.' 'removal\.'; do grep -q "^$key" n3/raft/*.members; done
 grep -q '^witness\.' n1/raft/*.members
 [ "$(find n2/raft -name replaying -size +0 | wc -l)" = 1 ]
-[ "$(find n2/raft -name file-group | wc -l)" = 6 ]
-[ "$(grep -l state=SERVING n2/raft/*.members | wc -l)" = 5 ]
+[ "$(find n2/raft -name file-group | wc -l)" = 7 ]
+[ "$(grep -l state=SERVING n2/raft/*.members | wc -l)" = 6 ]
 [ "$(grep -l state=UNUSED n2/raft/*.members | wc -l)" = 1 ]
 [ "$(grep -l state=UNUSED n3/raft/*.members | wc -l)" = 4 ]
 [ "$(find n3/raft -maxdepth 1 -name '*.removed' | wc -l)" = 5 ]
-[ "$(find n2/raft -maxdepth 1 -name '*.joined' | wc -l)" = 3 ]
-[ -z "$(grep -rlF "$work" n1 n2 n3)" ] # no path of this machine
-tar --create --sparse --format=posix --owner=0 --group=0 --numeric-owner n1 n2 n3 | gzip -9 > "$archive"
+[ "$(find n2/raft -maxdepth 1 -name '*.joined' | wc -l)" = 4 ]
+for database in n1/groups/*/files/shop backups/*/shop; do
+    [ "$(find $database -name '*.db' | wc -l)" = 1 ]
+    [ "$(find $database -name '*.wal' | wc -l)" -ge 2 ]
+done
+[ -z "$(grep -rlF "$work" n1 n2 n3 backups)" ] # no path of this machine
+tar --create --sparse --format=posix --owner=0 --group=0 --numeric-owner n1 n2 n3 backups | gzip -9 > "$archive"
 ls -l "$archive"

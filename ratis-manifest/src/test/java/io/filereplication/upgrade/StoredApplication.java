@@ -6,6 +6,8 @@ import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
+import io.filereplication.failover.sqlite.Sql;
+import io.filereplication.failover.sqlite.SqliteDatabase;
 import io.filereplication.plugin.FileReplicationServer;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.wire.ClusterSecrets;
@@ -16,6 +18,7 @@ import java.nio.channels.ReadableByteChannel;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -66,7 +69,7 @@ final class StoredApplication implements AutoCloseable {
                             .setDataStreamAddress(host(id) + ":22302")
                             .build())
                     .toList());
-    /** A further group, which only n1 has. */
+    /** A further group, which only n1 has. Since 3.1.0, its files include the {@link #openDatabase database}. */
     static final RaftGroupId FURTHER = RaftGroupId.valueOf(new UUID(41, 2));
     /** Since 0.6.0: n2 has deleted this group with its directory, but still has the file group's log. */
     static final RaftGroupId DELETED = RaftGroupId.valueOf(new UUID(41, 3));
@@ -87,6 +90,8 @@ final class StoredApplication implements AutoCloseable {
     static final RaftGroupId UNREACHED = RaftGroupId.valueOf(new UUID(41, 11));
     /** Since cd939362: n2 has joined this group of n1, and has received only the first entries of the files' log. */
     static final RaftGroupId REPLAYING = RaftGroupId.valueOf(new UUID(41, 12));
+    /** Since 3.1.0: n2 is joining this group of n1. It has got a snapshot of the files, but no log entry. */
+    static final RaftGroupId FROM_SNAPSHOT = RaftGroupId.valueOf(new UUID(41, 13));
 
     static final String LARGE = "a large file\n".repeat(200_000);
     static final Attributes HOT = Attributes.of(Map.of("tier", "hot"));
@@ -189,22 +194,95 @@ final class StoredApplication implements AutoCloseable {
         await(
                 "the witnesses",
                 () -> Files.exists(record) && Files.readString(record).contains("witnesses=true"));
-        interruptReplay(all.get(0), all.get(1));
+        all.get(0).writeDatabase(home);
+        interruptReplays(all.get(0), all.get(1));
     }
 
-    private static void interruptReplay(StoredApplication n1, StoredApplication n2) throws Exception {
+    /** Leaves the database open, so that its private copies stay on the disk. */
+    private void writeDatabase(Path home) throws Exception {
+        SqliteDatabase database = openDatabase(home);
+        // The ballast outweighs the later logs, which would otherwise cause a new base.
+        migrate(database, 1, "CREATE TABLE orders (item TEXT); CREATE TABLE ballast AS SELECT zeroblob(200000)");
+        order(database, "tea");
+        order(database, "coffee");
+        backUp(home.resolve("n1/groups/" + FURTHER.getUuid()), home.resolve("backups"));
+        migrate(database, 2, "ALTER TABLE orders ADD COLUMN note TEXT DEFAULT 'none'");
+        order(database, "cocoa");
+    }
+
+    SqliteDatabase openDatabase(Path home) throws Exception {
+        return SqliteDatabase.open(files(FURTHER), "shop", home.resolve("n1/shop"));
+    }
+
+    static void migrate(SqliteDatabase database, int version, String script) throws Exception {
+        database.migrate(version, TIMEOUT, source -> {
+            try (Statement statement = source.getConnection().createStatement()) {
+                statement.executeUpdate(script);
+            }
+        });
+    }
+
+    static void order(SqliteDatabase database, String item) throws Exception {
+        var _ = database.submit(Sql.of("INSERT INTO orders (item) VALUES (?)", item));
+    }
+
+    private static void backUp(Path node, Path backups) throws Exception {
+        Process fr = new ProcessBuilder(
+                        Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                        "-cp",
+                        System.getProperty("java.class.path"),
+                        "io.filereplication.cli.Main",
+                        "backup",
+                        backups.toString(),
+                        "--dir",
+                        node.toString())
+                .inheritIO()
+                .start();
+        if (!fr.waitFor(TIMEOUT) || fr.exitValue() != 0) {
+            throw new IOException("The backup of " + node + " has failed");
+        }
+    }
+
+    /** Returns the id of the file group. */
+    private RaftGroupId addGroupWithSnapshot(RaftGroupId group) throws Exception {
+        addGroup(group);
+        for (int i = 0; i < 10; i++) {
+            files(group).put(FilePath.of("many/" + i), source("file " + i), Attributes.NONE);
+        }
+        RaftGroupId files = server.group(group).id();
+        await(
+                "a snapshot",
+                () -> server.server().getDivision(files).getStateMachine().getLatestSnapshot() != null);
+        return files;
+    }
+
+    private static void interruptReplays(StoredApplication n1, StoredApplication n2) throws Exception {
+        RaftGroupId withSnapshot = n1.addGroupWithSnapshot(FROM_SNAPSHOT);
         // Otherwise the new group would send a snapshot in place of the missing entries.
         n1.server.server().getProperties().set("raft.server.snapshot.auto.trigger.enabled", "false");
         RaftGroupId files = n1.addGroupWithFile(REPLAYING);
         CodeInjectionForTesting.put("RaftServerImpl.appendEntries", (self, leader, arguments) -> {
             var request = (AppendEntriesRequestProto) arguments[1];
-            if (request.getServerRequest().getRaftGroupId().getId().equals(files.toByteString())
-                    && request.getEntriesList().stream().anyMatch(entry -> entry.getIndex() == 1)) {
+            RaftGroupId group = RaftGroupId.valueOf(
+                    request.getServerRequest().getRaftGroupId().getId());
+            if (group.equals(files) && request.getEntriesList().stream().anyMatch(entry -> entry.getIndex() == 1)) {
                 // Ratis itself rejects the entries after this gap.
                 throw new IllegalStateException("This entry is dropped on purpose");
             }
+            if (group.equals(withSnapshot) && request.getEntriesCount() > 0) {
+                throw new IllegalStateException("The entries after the snapshot are dropped on purpose");
+            }
             return true;
         });
+
+        n2.addGroup(FROM_SNAPSHOT, List.of());
+        n1.setVoters(RaftGroup.valueOf(FROM_SNAPSHOT, n1.peer()), n1.peer(), n2.peer());
+        Path members = n2.inRaftDirectory(FROM_SNAPSHOT, "/current/raft-meta.conf");
+        await(members.toString(), () -> Files.exists(members));
+        await(
+                "the installed snapshot",
+                () -> n2.server.server().getDivision(withSnapshot).getInfo().getLastAppliedIndex() > 0);
+
         n2.addGroup(REPLAYING, List.of());
         n1.setVoters(RaftGroup.valueOf(REPLAYING, n1.peer()), n1.peer(), n2.peer());
         Path marker = n2.inRaftDirectory(REPLAYING, "/current/replaying");

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 import static org.awaitility.Awaitility.await;
 
-import io.filereplication.testing.Tier;
 import io.filereplication.Attributes;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileChange;
@@ -19,6 +18,7 @@ import io.filereplication.beside.RecordFormat;
 import io.filereplication.cli.Said;
 import io.filereplication.config.NodeKeys;
 import io.filereplication.disk.Names;
+import io.filereplication.failover.sqlite.SqliteDatabase;
 import io.filereplication.manifest.LogOwner;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.RaftDirectory;
@@ -27,6 +27,8 @@ import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.s3.Call;
 import io.filereplication.setup.FileGroupDirectories;
 import io.filereplication.testing.FreePorts;
+import io.filereplication.testing.Tier;
+import io.filereplication.workaround.ConfigurationFileFix;
 import io.filereplication.workaround.LogSegments;
 import java.io.ByteArrayInputStream;
 import java.io.StringReader;
@@ -40,6 +42,8 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.sql.ResultSet;
+import java.sql.Statement;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -55,6 +59,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
@@ -105,6 +110,9 @@ class StoredDataTest {
 
     /** These archives have no attributes in the records of removals, and no digest in the name of a foreign file. */
     private static final Pattern BEFORE_3_0 = Pattern.compile("[a-z]+-[02]\\.");
+
+    /** These archives have no SQLite database, and no members with the term of a snapshot's sender. */
+    private static final Pattern BEFORE_3_1 = Pattern.compile("[a-z]+-([02]|3\\.0)\\.");
 
     /** The state of the completed upload, that of the unfinished one, and its part. */
     private static final int HIDDEN_FILES = 3;
@@ -186,6 +194,10 @@ class StoredDataTest {
 
     static List<Path> nodesSince3() throws Exception {
         return except(BEFORE_3_0, nodes());
+    }
+
+    static List<Path> applicationsSince31() throws Exception {
+        return except(BEFORE_3_1, applications());
     }
 
     private static List<Path> except(Pattern older, List<Path> archives) {
@@ -289,7 +301,7 @@ class StoredDataTest {
         assertThat(isRenewed(first)).isFalse();
         assertThat(manifest.get(FilePath.of("fenced.txt"))).isNull();
 
-        replayOpenSegment(log, manifest);
+        replay(log, manifest);
 
         FileEntry renewed = asRegistered(manifest, "renewed/in-segment");
         assertThat(isRenewed(renewed)).isTrue();
@@ -307,21 +319,26 @@ class StoredDataTest {
         RaftGroupId files = FileGroupDirectories.idBeside(StoredApplication.GROUP.getGroupId());
         Manifest manifest = new Manifest(files);
 
-        replayOpenSegment(home.resolve("n1/raft/" + files.getUuid()), manifest);
+        replay(home.resolve("n1/raft/" + files.getUuid()), manifest);
 
         assertThat(manifest.enabledFormat()).isEqualTo(2);
         assertThat(isRenewed(manifest.get(FilePath.of("large.bin")))).isTrue();
     }
 
-    private static void replayOpenSegment(Path log, Manifest manifest) throws Exception {
-        Path segment =
-                RaftDirectory.list(log.resolve("current"), "log_inprogress_*").get(0);
-        LogSegments.read(LogSegmentPath.matchLogSegment(segment), SizeInBytes.valueOf("4MB"), entry -> {
-            if (entry.hasStateMachineLogEntry() && entry.getIndex() > manifest.appliedIndex()) {
-                manifest.advanceTo(entry.getIndex() - 1);
-                manifest.apply(entry.getIndex(), entry.getStateMachineLogEntry().getLogData());
-            }
-        });
+    private static void replay(Path log, Manifest manifest) throws Exception {
+        List<LogSegmentPath> segments = RaftDirectory.list(log.resolve("current"), "log_*").stream()
+                .map(LogSegmentPath::matchLogSegment)
+                .sorted(Comparator.comparing(LogSegmentPath::getStartEnd))
+                .toList();
+        for (LogSegmentPath segment : segments) {
+            LogSegments.read(segment, SizeInBytes.valueOf("4MB"), entry -> {
+                if (entry.hasStateMachineLogEntry() && entry.getIndex() > manifest.appliedIndex()) {
+                    manifest.advanceTo(entry.getIndex() - 1);
+                    manifest.apply(
+                            entry.getIndex(), entry.getStateMachineLogEntry().getLogData());
+                }
+            });
+        }
         assertThat(manifest.stopped()).isNull();
     }
 
@@ -449,6 +466,61 @@ class StoredDataTest {
                         .isThrownBy(() -> open.read(bytes.clear(), 0))
                         .withMessageContaining("is damaged");
             }
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource("applicationsSince31")
+    void aSqliteDatabaseAndItsBackupHaveTheirRowsAndAcceptWrites(Path archive) throws Exception {
+        unpack(archive);
+        String items = "SELECT item FROM orders ORDER BY rowid";
+        try (StoredApplication n1 = new StoredApplication(home, "n1");
+                SqliteDatabase database = n1.openDatabase(home)) {
+            StoredApplication.migrate(database, 2, "DELETE FROM orders"); // The stored version keeps this from running.
+            assertThat(column(database, items)).containsExactly("tea", "coffee", "cocoa");
+            assertThat(column(database, "SELECT DISTINCT note FROM orders")).containsExactly("none");
+
+            StoredApplication.order(database, "milk");
+            assertThat(column(database, items)).containsExactly("tea", "coffee", "cocoa", "milk");
+
+            database.restore(RaftDirectory.list(home.resolve("backups"), "2*").getFirst());
+            StoredApplication.order(database, "juice");
+            assertThat(column(database, items)).containsExactly("tea", "coffee", "juice");
+            assertThat(column(database, "PRAGMA user_version")).containsExactly("1");
+        }
+    }
+
+    private static List<String> column(SqliteDatabase database, String query) throws Exception {
+        return database.query(connection -> {
+            List<String> values = new ArrayList<>();
+            try (Statement statement = connection.createStatement();
+                    ResultSet rows = statement.executeQuery(query)) {
+                while (rows.next()) {
+                    values.add(rows.getString(1));
+                }
+            }
+            return values;
+        });
+    }
+
+    @ParameterizedTest
+    @MethodSource("applicationsSince31")
+    void aServerThatHasItsMembersFromASnapshotFinishesItsJoin(Path archive) throws Exception {
+        unpack(archive);
+        RaftGroupId group = StoredApplication.FROM_SNAPSHOT;
+        Path members = home.resolve(
+                "n2/raft/" + FileGroupDirectories.idBeside(group).getUuid() + "/" + ConfigurationFileFix.FILE);
+        LogEntryProto stored = LogEntryProto.parseFrom(Files.readAllBytes(members));
+        assertThat(stored.getTerm()).as("the sender's term").isPositive();
+        assertThat(stored.getConfigurationEntry().getPeersCount()).isOne();
+
+        try (StoredApplication n1 = new StoredApplication(home, "n1");
+                StoredApplication n2 = new StoredApplication(home, "n2")) {
+            n1.putFurtherFile(group);
+
+            assertHasFurtherFile(n2, "n2", group);
+            n2.files(group).awaitLocal(FilePath.of("many/0"), TIMEOUT).get();
+            assertThat(rootOf("n2", group).resolve("many/0")).hasContent("file 0");
         }
     }
 
