@@ -16,7 +16,7 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
 
 /**
- * The benchmark {@code large-manifest}: nodes with 3,000,000 registered files and the recommended heap. A member joins
+ * The benchmark {@code large-manifest}: nodes with 3,000,000 registered files and a heap of 1,100 MiB. A member joins
  * with an empty disk, and another one with an older manifest. A node that runs out of memory ends, and the benchmark
  * fails.
  *
