@@ -13,6 +13,9 @@ public interface Leadership {
     /** Tries once to hand the leadership to a voter that can store files. Does nothing if there is none. */
     void stepAside();
 
+    /** Keeps the group from becoming quiet for some seconds, because {@link #stepAside} then waits for new probes. */
+    void noteWork();
+
     /**
      * Tries once to make the instance at {@code address} the leader, for a migration. Blocks for a few seconds. Until
      * the hold is closed, no other instance takes the leadership, and this one hands over only if it cannot work.

@@ -229,6 +229,9 @@ public class InMemoryFileReplication implements FileReplication {
         public void stepAside() {}
 
         @Override
+        public void noteWork() {}
+
+        @Override
         public synchronized Hold take(String address) throws ChangeRefusedException {
             if (!isLeader(address) && migrating.stream().anyMatch(this::isLeader)) {
                 throw new ChangeRefusedException(

@@ -48,6 +48,9 @@ final class Watchdog<E> {
         try {
             while (!awaitWriter()) {
                 instance.announce(commands);
+                if (engine.isRunning()) {
+                    instance.files().leadership().noteWork();
+                }
                 boolean wasClosed = calls.isClosed();
                 Running hanging = engine.ifHanging(this::releaseCallers);
                 if (hanging != null && wasClosed) {

@@ -105,6 +105,10 @@ final class WatchedEngine<E> implements OneWriter.Engine<E> {
         running = next;
     }
 
+    synchronized boolean isRunning() {
+        return running != null;
+    }
+
     /**
      * Returns the call that has run for a minute, or null. First passes it to {@code action}, during which the writer's
      * thread cannot continue, and so cannot commit. The action must not block.

@@ -46,6 +46,11 @@ final class WriterLeadership implements Leadership {
     }
 
     @Override
+    public void noteWork() {
+        leadership.reachability.quiet().end();
+    }
+
+    @Override
     public Hold take(String address) throws ChangeRefusedException, InterruptedException {
         return takeover.take();
     }

@@ -106,6 +106,22 @@ class HangingWriterTest extends WritersOnFake {
         assertThat(handOversAfter(Duration.ZERO)).isEqualTo(3);
     }
 
+    @Test
+    void aRunningCallbackKeepsTheGroupAwakeButAnIdleWriterDoesNot() throws Throwable {
+        OneWriter<Journal> a = startWithManualClock();
+        add(a, "1");
+        awaitWatchdog();
+        files.workNotes.set(0);
+        awaitWatchdog();
+        assertThat(files.workNotes).hasValue(0);
+
+        var _ = hangingCall(a);
+        hang.awaitArrival();
+        awaitWatchdog();
+
+        assertThat(files.workNotes).hasValueGreaterThan(1);
+    }
+
     private int handOversAfter(Duration time) {
         advance(time);
         awaitWatchdog();

@@ -26,6 +26,7 @@ class ObservedFiles extends InMemoryFileReplication {
     final AtomicReference<Runnable> afterCommit = new AtomicReference<>(() -> {});
 
     final AtomicInteger handOvers = new AtomicInteger();
+    final AtomicInteger workNotes = new AtomicInteger();
     final AtomicInteger reports = new AtomicInteger();
     final AtomicInteger listings = new AtomicInteger();
     private volatile Problem problem;
@@ -66,6 +67,8 @@ class ObservedFiles extends InMemoryFileReplication {
         return observe(Leadership.class, super.leadership(), (method, arguments, result) -> {
             if (method.equals("stepAside")) {
                 handOvers.incrementAndGet();
+            } else if (method.equals("noteWork")) {
+                workNotes.incrementAndGet();
             } else if (method.equals("report")) {
                 problem = (Problem) arguments[1];
                 reports.incrementAndGet();
