@@ -41,6 +41,8 @@ final class LocalFileChange extends ChangeDraft {
     private static final int COPY_BYTES = 256 << 10;
     private static final int MAX_OPEN_FILES = 32;
     private static final int MIN_COPY_BYTES = 8 * 1024;
+    /** Only a busy machine copies such a file slowly enough for an offer, and the further requests then slow it down. */
+    private static final long MAX_UNFORWARDED_FILE_BYTES = 4 << 20;
 
     private static final Duration RECIPE_TIMEOUT = Duration.ofSeconds(5);
 
@@ -90,7 +92,7 @@ final class LocalFileChange extends ChangeDraft {
         requireNew(path, attributes);
         beforeNextFile();
         try (PutFile file = beginPut(path, source.sizeHint())) {
-            forwardIfLarge(file, path, source.sizeHint(), attributes);
+            forwardAbove(MAX_UNFORWARDED_FILE_BYTES, file, path, source.sizeHint(), attributes);
             // On the heap, because only a collection would free a direct buffer. A short stream needs no large one.
             ByteBuffer buffer = ByteBuffer.allocate(MIN_COPY_BYTES);
             long copied = 0;
@@ -117,7 +119,7 @@ final class LocalFileChange extends ChangeDraft {
     @Override
     protected NewFile beginFile(FilePath path, long sizeHint) throws StorageException {
         PutFile file = beginPut(path, Math.max(0, sizeHint));
-        forwardIfLarge(file, path, sizeHint, Attributes.NONE);
+        forwardAbove(PrefixDigests.CHUNK_BYTES, file, path, sizeHint, Attributes.NONE);
         return new NewFile() {
             @Override
             public void write(ByteBuffer bytes) throws StorageException {
@@ -139,9 +141,9 @@ final class LocalFileChange extends ChangeDraft {
         };
     }
 
-    /** Lets the voters prefetch the file while it is written, unless it is known to be small. */
-    private void forwardIfLarge(PutFile file, FilePath path, long sizeHint, Attributes knownAttributes) {
-        if (sizeHint <= 0 || sizeHint > PrefixDigests.CHUNK_BYTES) {
+    /** Lets the voters prefetch the file while it is written, unless it is known to have at most {@code bytes}. */
+    private void forwardAbove(long bytes, PutFile file, FilePath path, long sizeHint, Attributes knownAttributes) {
+        if (sizeHint <= 0 || sizeHint > bytes) {
             node.forwarder().forward(file, path, sizeHint, knownAttributes, commit::isReleased);
         }
     }
