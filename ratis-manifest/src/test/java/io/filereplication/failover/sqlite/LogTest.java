@@ -7,7 +7,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
-import io.filereplication.disk.Trees;
 import io.filereplication.failover.OneWriter;
 import io.filereplication.manifest.Change;
 import java.io.IOException;
@@ -341,11 +340,7 @@ class LogTest {
     }
 
     private void checkpoint() throws Exception {
-        if (!engine.addLog(live, (name, log) -> Files.copy(log, published.resolve(name)))) {
-            Path base = engine.checkpoint(live, home.resolve("scratch"));
-            Trees.delete(published);
-            Files.move(base, published);
-        }
+        Works.publish(engine, live, published);
     }
 
     private void reopen() throws IOException, SQLException {

@@ -46,7 +46,7 @@ class TransactionTest {
                 CREATE TABLE t (x UNIQUE CHECK (x < 100));
                 CREATE TABLE child (x REFERENCES t (x) DEFERRABLE INITIALLY DEFERRED);
                 CREATE TABLE ballast AS SELECT zeroblob(100000)"""));
-        engine.checkpoint(live, home.resolve("scratch"));
+        Works.publish(engine, live, home.resolve("published"));
         live.transaction(insert(1));
     }
 
@@ -59,7 +59,7 @@ class TransactionTest {
     private List<String> publishedRows() throws Exception {
         live.transaction(insert(9));
         Copy reader = new Copy(home.resolve("reader.db"));
-        reader.advance(Checkpoint.in(engine.checkpoint(live, home.resolve("scratch")), TRUSTING));
+        reader.advance(Checkpoint.in(Works.publish(engine, live, home.resolve("published")), TRUSTING));
         try (Connection connection = reader.connectReadOnly()) {
             return rows(connection, "SELECT x FROM t ORDER BY x");
         }
@@ -179,7 +179,7 @@ class TransactionTest {
     @Test
     void anOpenResultOfTheMetadataOrOfAClosedStatementBlocksNoCheckpoint() throws Exception {
         live.transaction(connection -> connection.getMetaData().getTables(null, null, "%", new String[] {"TABLE"}));
-        engine.checkpoint(live, home.resolve("scratch"));
+        Works.publish(engine, live, home.resolve("published"));
         live.transaction(connection -> {
             Statement closed = connection.createStatement();
             closed.close();
@@ -232,6 +232,8 @@ class TransactionTest {
             PRAGMA case_sensitive_like=ON      | SELECT 'x' LIKE 'X'
             ROLLBACK; PRAGMA foreign_keys=OFF  | PRAGMA foreign_keys
             CREATE TEMP TABLE t (x)            | SELECT x FROM t
+            create table "Temp".t (x)          | SELECT x FROM t
+            SELECT 1;pragma query_only=ON      | PRAGMA query_only
             """)
     void aSettingOrATemporaryTableEndsWithItsTransaction(String change, String probe) throws Exception {
         List<String> before = live.transaction(rows(probe));
@@ -239,6 +241,20 @@ class TransactionTest {
 
         assertThat(live.transaction(rows(probe))).isEqualTo(before);
         assertThat(publishedRows()).containsExactly("1", "9");
+    }
+
+    @Test
+    void soDoesASettingInAPreparedStatementOrABatch() throws Exception {
+        live.transaction(connection ->
+                connection.prepareStatement("PRAGMA query_only=ON").execute());
+        live.transaction(insert(2));
+        live.transaction(connection -> {
+            Statement batch = connection.createStatement();
+            batch.addBatch("PRAGMA query_only=ON");
+            return batch.executeBatch();
+        });
+
+        assertThat(publishedRows()).containsExactly("1", "2", "9");
     }
 
     @Test

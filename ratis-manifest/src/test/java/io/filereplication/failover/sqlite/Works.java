@@ -1,5 +1,8 @@
 package io.filereplication.failover.sqlite;
 
+import io.filereplication.disk.Trees;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
@@ -7,7 +10,7 @@ import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Statements as {@link SqliteDatabase.Work}. */
+/** Statements as {@link SqliteDatabase.Work}, and their publication without a node. */
 final class Works {
     private Works() {}
 
@@ -17,6 +20,16 @@ final class Works {
 
     static SqliteDatabase.Work<Integer> insert(int x) {
         return update("INSERT INTO t VALUES (" + x + ")");
+    }
+
+    /** Adds a log to {@code published}, or replaces its files with a base, as the writer does. */
+    static Path publish(SqliteEngine engine, SqliteEngine.Live live, Path published) throws Exception {
+        if (!engine.addLog(live, (name, log) -> Files.copy(log, published.resolve(name)))) {
+            Path base = engine.checkpoint(live, published.resolveSibling("scratch"));
+            Trees.delete(published);
+            Files.move(base, published);
+        }
+        return published;
     }
 
     /** Returns the first column. */
