@@ -17,6 +17,7 @@ import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Set;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.sqlite.ProgressHandler;
 import org.sqlite.SQLiteCommitListener;
@@ -37,6 +38,9 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
                 pragma_legacy_alter_table, pragma_locking_mode, pragma_max_page_count, pragma_query_only,
                 pragma_recursive_triggers, pragma_reverse_unordered_selects, pragma_secure_delete,
                 pragma_short_column_names, pragma_temp_store, pragma_trusted_schema, pragma_writable_schema""";
+
+    /** SQL without these words cannot change {@link #STATE}, whose query takes half as long as a small transaction. */
+    private static final Pattern MAY_CHANGE_STATE = Pattern.compile("pragma|temp", Pattern.CASE_INSENSITIVE);
 
     /** A rollback does not fix these errors, because the disk or the file has failed. */
     private static final Set<Integer> FAULTS =
@@ -60,6 +64,8 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
 
     /** True if a callback may have changed the connection in a way that {@link #STATE} does not show. */
     private boolean isSpoiled;
+    /** True if the last callback has passed SQL that may have changed {@link #STATE}. */
+    private boolean mayHaveOtherState;
 
     /** Takes over {@code connection}, even if it fails. */
     Session(SQLiteConnection connection) throws SQLException {
@@ -85,6 +91,7 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
             throws SQLException, OneWriter.UnchangedException {
         Copy.execute(connection, begin);
         outcome = Outcome.OPEN;
+        mayHaveOtherState = false;
         Loan loan = new Loan();
         try {
             R result;
@@ -125,7 +132,10 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
 
     /** Returns false if a callback has left anything behind that the next one could notice. */
     boolean isReusable() throws SQLException {
-        return !isSpoiled && readState().equals(initialState);
+        if (isSpoiled) {
+            return false;
+        }
+        return !mayHaveOtherState || readState().equals(initialState);
     }
 
     private List<@Nullable String> readState() throws SQLException {
@@ -209,6 +219,9 @@ final class Session implements SQLiteCommitListener, AutoCloseable {
             // The driver lets a closed statement run again.
             boolean isReopened = name.startsWith("execute") && ((Statement) target).isClosed();
             isSpoiled |= isReopened || name.equals("unwrap");
+            if (method.getParameterCount() > 0 && arguments[0] instanceof String sql) {
+                mayHaveOtherState |= MAY_CHANGE_STATE.matcher(sql).find();
+            }
             return guardResult(target, method.getReturnType(), invoke(target, method, arguments));
         }
 
