@@ -15,6 +15,7 @@ public final class Benchmarks {
             "tls",
             "small-files",
             "sync",
+            "trees",
             "ingest",
             "ingest-links",
             "latency",
@@ -72,6 +73,7 @@ public final class Benchmarks {
             case "disk" -> new TransferBenchmark(workspace, report, quick).onDisk();
             case "tls" -> new TlsBenchmark(workspace, report, quick).run();
             case "sync" -> new SyncBenchmark(workspace, report, quick).run();
+            case "trees" -> new TreesBenchmark(workspace, report, quick).run();
             case "small-files" -> new SmallFilesBenchmark(workspace, report, quick).run();
             case "ingest" -> IngestBenchmark.run(workspace, report, List.of(Network.LOOPBACK), quick);
             case "ingest-links" -> IngestBenchmark.run(workspace, report, List.of(Network.NEAR, Network.FAR), quick);
