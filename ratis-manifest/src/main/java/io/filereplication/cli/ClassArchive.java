@@ -1,26 +1,27 @@
 package io.filereplication.cli;
 
-import io.filereplication.Attributes;
-import io.filereplication.cli.cache.DigestCache;
-import io.filereplication.cli.console.Progress;
+import io.filereplication.Sha256;
 import io.filereplication.cli.console.Streams;
-import io.filereplication.cli.session.NodeOption;
-import io.filereplication.cli.sync.Comparison;
-import io.filereplication.cli.sync.DirectorySource;
-import io.filereplication.cli.sync.Excludes;
-import io.filereplication.cli.sync.SourceTree;
+import io.filereplication.disk.Trees;
+import io.filereplication.manifest.proto.ManifestProtocol.EntryProto;
+import io.filereplication.manifest.proto.ManifestProtocol.PositionProto;
 import io.filereplication.node.control.CommandFailure;
+import io.filereplication.node.control.ControlSocket;
+import io.filereplication.node.control.MessageChannel;
 import io.filereplication.node.control.proto.ControlProtocol;
-import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
+import io.filereplication.node.control.proto.ControlProtocol.EntriesProto;
+import io.filereplication.node.control.proto.ControlProtocol.InventoryPageProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.status.proto.StatusProtocol;
 import java.io.IOException;
 import java.io.InputStream;
-import java.io.OutputStream;
-import java.io.PrintStream;
-import java.nio.charset.StandardCharsets;
+import java.nio.channels.ServerSocketChannel;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
  * The training run for class data sharing (CDS): loads the classes that most commands need. {@code bin/fr} runs it once
@@ -31,34 +32,68 @@ import java.util.List;
  * home directory.
  */
 final class ClassArchive {
+    private static final EntryProto EMPTY_FILE = EntryProto.newBuilder()
+            .setPath(ByteString.copyFromUtf8("a/empty"))
+            .setSha256(ByteString.copyFrom(Sha256.OF_EMPTY.toBytes()))
+            .setOrigin("n1")
+            .setContentLsn(PositionProto.newBuilder().setIndex(1))
+            .setLsn(PositionProto.newBuilder().setIndex(1))
+            .build();
+
     private ClassArchive() {}
 
     public static void main(String[] args) throws CommandFailure, IOException {
-        PrintStream nowhere = new PrintStream(OutputStream.nullOutputStream(), false, StandardCharsets.UTF_8);
-        Streams streams = new Streams(InputStream.nullInputStream(), nowhere, nowhere, false);
+        Streams streams = new Streams(InputStream.nullInputStream(), System.out, System.err, false);
         Main.commandLine(streams);
-        Main.run(streams, "status", "--dir", "/dev/null");
-        Path jars =
-                Path.of(System.getProperty("java.class.path")).toAbsolutePath().resolveSibling(".");
-        Main.run(streams, "sync", jars.toString(), "a/", "--delete", "--cache", "off", "--dir", "/dev/null");
-        ReplyProto reply = ReplyProto.newBuilder()
-                .setMember(MemberProto.getDefaultInstance())
-                .build();
-        ReplyProto.parseFrom(reply.toByteString());
         for (Class<?> messages : List.of(ControlProtocol.class, StatusProtocol.class)) {
-            nowhere.println(messages.getDeclaredClasses().length);
+            var _ = messages.getDeclaredClasses();
         }
-        compare(jars, streams);
+        runCommands(streams);
+        Main.main(new String[] {"status", "--dir", "/dev/null"});
     }
 
-    /** Does the part of a sync that follows the connection to the node. Only reads. */
-    private static void compare(Path directory, Streams streams) throws CommandFailure, IOException {
-        try (SourceTree tree = new SourceTree(directory, "a/", new Excludes(List.of("*/")), streams);
-                DigestCache cache = tree.openCache(null)) {
-            tree.walk(false, false, Progress.NONE);
-            var rules = new DirectorySource.Rules(Attributes.NONE, true, false, false, false);
-            var source = new DirectorySource(tree, rules, cache, new NodeOption(), Progress.NONE);
-            new Comparison<>(source, step -> {}).run(tree.sources()::next, () -> null);
+    /** Runs commands in a temporary directory, against a stand-in for a node that has one empty file. */
+    static void runCommands(Streams streams) throws CommandFailure, IOException {
+        Path work = Files.createTempDirectory("fr-");
+        try (ServerSocketChannel server = ControlSocket.listen(work.resolve(ControlSocket.DEFAULT_NAME))) {
+            Thread.ofPlatform().daemon().start(() -> serve(server));
+            Path tree = Files.createDirectory(work.resolve("tree"));
+            Files.createFile(tree.resolve("empty"));
+            String node = "--dir=" + work;
+            String cache = "--cache=" + work;
+            Main.run(streams, "ls", node);
+            Main.run(streams, "sync", tree.toString(), "a/", cache, node);
+            Main.run(streams, "get", "-r", "a/", tree.toString(), "--json", cache, node);
+        } finally {
+            Trees.delete(work);
         }
+    }
+
+    private static void serve(ServerSocketChannel server) {
+        try (server) {
+            while (true) {
+                try (MessageChannel command = new MessageChannel(server.accept())) {
+                    command.greet();
+                    for (ByteString request = command.receive(); request != null; request = command.receive()) {
+                        reply(RequestProto.parseFrom(request), command);
+                    }
+                }
+            }
+        } catch (IOException e) {
+            // The training is over. After a failure, the closed socket ends the other commands.
+        }
+    }
+
+    private static void reply(RequestProto request, MessageChannel command) throws IOException {
+        if (request.hasInventory()) {
+            var page = InventoryPageProto.newBuilder().addEntries(EMPTY_FILE).addIsLacking(false);
+            command.send(ReplyProto.newBuilder().setInventory(page).build());
+        } else if (request.hasGetTree()) {
+            var page = EntriesProto.newBuilder().addEntries(EMPTY_FILE);
+            command.send(ReplyProto.newBuilder().setEntries(page).build());
+            var _ = command.receive(); // the selection
+        }
+        var done = DoneProto.newBuilder().putTotals("files", 1);
+        command.send(ReplyProto.newBuilder().setDone(done).build());
     }
 }

@@ -1,8 +1,13 @@
 package io.filereplication.cli;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.cli.console.Streams;
 import io.filereplication.node.control.ExitCode;
+import java.io.ByteArrayOutputStream;
+import java.io.InputStream;
+import java.io.PrintStream;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -37,6 +42,20 @@ class MainTest {
     @Test
     void aSentenceOfTheParserEndsWithOnePeriod() {
         assertThat(run("put").err()).contains(". See --help").doesNotContain(".. See");
+    }
+
+    /** The launcher hides their failure, and every later command would only start more slowly. */
+    @Test
+    void theCommandsThatTrainTheClassArchiveRunToTheirEnd() throws Exception {
+        ByteArrayOutputStream said = new ByteArrayOutputStream();
+        PrintStream both = new PrintStream(said, true, UTF_8);
+
+        ClassArchive.runCommands(new Streams(InputStream.nullInputStream(), both, both, false));
+
+        assertThat(said.toString(UTF_8).lines())
+                .satisfiesExactly(
+                        sync -> assertThat(sync).contains("1 unchanged"),
+                        get -> assertThat(get).contains("\"unchanged\":1"));
     }
 
     /** Unlike {@code put -}, this command reads its input before it needs a node. */

@@ -34,7 +34,7 @@ import org.jspecify.annotations.Nullable;
  * <p>The digest of a file comes from the cache, or else the file is hashed. A large file is offered to the node,
  * because a command runs without Java's second compiler, and hashes several times more slowly.
  */
-public final class DirectorySource implements Comparison.Source<LocalFile> {
+final class DirectorySource implements Comparison.Source<LocalFile> {
     /** A smaller file is hashed in less time than a request takes. */
     private static final int OFFERED_BYTES = 256 << 10;
 
@@ -55,14 +55,14 @@ public final class DirectorySource implements Comparison.Source<LocalFile> {
      * @param putsUnchanged true if unchanged files are put again, so that enough members hold them
      * @param listsUnchanged true if the steps of unchanged files are kept, too
      */
-    public record Rules(
+    record Rules(
             Attributes attributes,
             boolean deletes,
             boolean trustsEmpty,
             boolean putsUnchanged,
             boolean listsUnchanged) {}
 
-    public DirectorySource(SourceTree tree, Rules rules, DigestCache cache, NodeOption node, Progress progress) {
+    DirectorySource(SourceTree tree, Rules rules, DigestCache cache, NodeOption node, Progress progress) {
         this.tree = tree;
         this.rules = rules;
         this.cache = cache;

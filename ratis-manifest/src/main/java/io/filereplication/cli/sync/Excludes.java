@@ -22,12 +22,12 @@ import java.util.function.IntPredicate;
  *
  * <p>Matching does not backtrack, so no pattern takes longer than its length times the length of the name.
  */
-public final class Excludes {
+final class Excludes {
     private static final int MAX_PATTERN_CHARS = 4_096;
 
     private final List<Pattern> patterns = new ArrayList<>();
 
-    public Excludes(List<String> texts) throws CommandFailure {
+    Excludes(List<String> texts) throws CommandFailure {
         for (String text : texts) {
             patterns.add(new Parser(text).parse());
         }

@@ -35,7 +35,7 @@ import org.jspecify.annotations.Nullable;
  * thread-safe.
  */
 @SuppressWarnings("EnumOrdinal") // a spool ends with the process that wrote it
-public final class SourceTree implements AutoCloseable {
+final class SourceTree implements AutoCloseable {
     /** The real path of the directory. */
     final Path root;
 
@@ -66,7 +66,7 @@ public final class SourceTree implements AutoCloseable {
      *
      * @param position the number of the object in the list or in the walk
      */
-    public record LocalFile(FilePath path, Stamp stamp, Role role, long position) {
+    record LocalFile(FilePath path, Stamp stamp, Role role, long position) {
         static final Spool.Codec<LocalFile, LocalFileProto> CODEC =
                 new Spool.Codec<>(LocalFileProto.parser(), LocalFile::message, LocalFile::of, LocalFile::heapBytes);
 
@@ -93,7 +93,7 @@ public final class SourceTree implements AutoCloseable {
     }
 
     /** @param prefix the path in the cluster that gets the files: empty, or with a slash at its end */
-    public SourceTree(Path directory, String prefix, Excludes excludes, Streams streams) throws CommandFailure {
+    SourceTree(Path directory, String prefix, Excludes excludes, Streams streams) throws CommandFailure {
         if (directory.toString().isEmpty()) {
             // A script with an unset variable must not sync its working directory.
             throw ExitCode.USAGE.because("The source is empty: write '.' for the working directory");
@@ -126,7 +126,7 @@ public final class SourceTree implements AutoCloseable {
      *
      * @param trustEmpty false if a directory without files may be a volume that is not mounted. It is then left out
      */
-    public void walk(boolean followLinks, boolean trustEmpty, Progress progress) throws CommandFailure, IOException {
+    void walk(boolean followLinks, boolean trustEmpty, Progress progress) throws CommandFailure, IOException {
         trustsEmpty = trustEmpty;
         followsLinks = followLinks;
         visitDirectory(root, rootStamp, "", new ArrayDeque<>(), progress);
@@ -339,7 +339,7 @@ public final class SourceTree implements AutoCloseable {
      *
      * @param cacheDirectory null to remember nothing
      */
-    public DigestCache openCache(@Nullable Path cacheDirectory) {
+    DigestCache openCache(@Nullable Path cacheDirectory) {
         return new DigestCache(cacheDirectory, root, prefix, Instant.now());
     }
 
@@ -356,7 +356,7 @@ public final class SourceTree implements AutoCloseable {
     }
 
     /** Returns the sources in path order. A name that a list repeats occurs once, with its first position. */
-    public Spool.Cursor<LocalFile> sources() throws IOException {
+    Spool.Cursor<LocalFile> sources() throws IOException {
         Spool.Cursor<LocalFile> all = sources.read();
         return !isList
                 ? all
