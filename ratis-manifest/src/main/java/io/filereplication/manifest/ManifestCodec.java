@@ -96,6 +96,12 @@ public final class ManifestCodec {
         return entry(message, new Origins());
     }
 
+    /** Converts messages to entries, and checks each origin only once. */
+    public static List<FileEntry> entries(List<EntryProto> messages) {
+        Origins origins = new Origins();
+        return messages.stream().map(message -> entry(message, origins)).toList();
+    }
+
     static FileEntry entry(EntryProto message, Origins origins) {
         return new FileEntry(
                 path(message.getPath()),

@@ -197,7 +197,7 @@ final class Submission implements AutoCloseable {
         DoneProto done = client.finish(reply -> {
             switch (reply.getReplyCase()) {
                 case ENTRIES ->
-                    reply.getEntries().getEntriesList().forEach(entry -> registered.add(ManifestCodec.entry(entry)));
+                    registered.addAll(ManifestCodec.entries(reply.getEntries().getEntriesList()));
                 case FINDING -> findings.add(reply.getFinding());
                 default -> progress.show(reply, command.streams);
             }

@@ -20,6 +20,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -47,8 +48,10 @@ final class TargetFile implements AutoCloseable {
     TargetFile(Path target) throws IOException {
         this.target = target;
         // A random name, because the target's name may already have the maximum length.
-        this.partial =
-                target.resolveSibling(".fr-" + ProcessHandle.current().pid() + "-" + UUID.randomUUID() + ".partial");
+        // UUID.randomUUID is slow in a new JVM, and the name is no secret.
+        ThreadLocalRandom random = ThreadLocalRandom.current();
+        UUID id = new UUID(random.nextLong(), random.nextLong());
+        this.partial = target.resolveSibling(".fr-" + ProcessHandle.current().pid() + "-" + id + ".partial");
         if (Files.isRegularFile(target)) {
             this.channel = create(partial, PosixFilePermissions.asFileAttribute(Set.of(OWNER_READ, OWNER_WRITE)));
             inheritAccess();

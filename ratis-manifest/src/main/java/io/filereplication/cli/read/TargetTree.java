@@ -1,5 +1,6 @@
 package io.filereplication.cli.read;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.text.Normalizer.Form.NFC;
 import static java.text.Normalizer.Form.NFD;
 import static java.text.Normalizer.normalize;
@@ -18,7 +19,9 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.SimpleFileVisitor;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.util.HashMap;
 import java.util.HashSet;
+import java.util.Map;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -32,6 +35,8 @@ final class TargetTree {
     final Path root;
 
     private final Set<String> listed = new HashSet<>();
+    /** The directories that have passed all checks since {@link #forgetDirectories}, by their names. */
+    private final Map<String, Path> checked = new HashMap<>();
 
     /** Creates the directory if it does not exist. The directory itself may be a link. */
     TargetTree(Path directory) throws CommandFailure, IOException {
@@ -72,37 +77,59 @@ final class TargetTree {
      * @param name the end of a {@link FilePath}, so it has no segment '..'
      */
     Path reach(String name) throws IOException {
-        Path place = root;
-        String[] segments = name.split("/", -1);
-        for (int i = 0; i < segments.length - 1; i++) {
-            place = resolve(place, segments[i]);
-            if (!hasDirectory(place)) {
-                Files.createDirectory(place);
-            }
+        int slash = name.lastIndexOf('/');
+        return resolve(slash < 0 ? root : reachDirectory(name.substring(0, slash)), name.substring(slash + 1));
+    }
+
+    private Path reachDirectory(String name) throws IOException {
+        Path known = checked.get(name);
+        if (known != null && isReachedWithoutLinks(known)) {
+            return known;
         }
-        return resolve(place, segments[segments.length - 1]);
+        Path place = reach(name);
+        if (!hasDirectory(place)) {
+            Files.createDirectory(place);
+        }
+        checked.put(name, place);
+        return place;
+    }
+
+    /** Checks all levels in one call. */
+    private static boolean isReachedWithoutLinks(Path directory) {
+        try {
+            return directory.toRealPath().equals(directory);
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    /** Returns the place of a file for reading, or null if one of its directories is missing. Writes nothing. */
+    @Nullable
+    Path find(String name) throws IOException {
+        int slash = name.lastIndexOf('/');
+        Path directory = slash < 0 ? root : findDirectory(name.substring(0, slash));
+        return directory == null ? null : resolve(directory, name.substring(slash + 1));
+    }
+
+    private @Nullable Path findDirectory(String name) throws IOException {
+        Path known = checked.get(name);
+        if (known != null) {
+            return known;
+        }
+        Path place = find(name);
+        if (place == null || !hasDirectory(place)) {
+            return null;
+        }
+        checked.put(name, place);
+        return place;
     }
 
     /**
-     * Returns the place of a file for reading, or null if one of its directories is missing. Writes nothing.
-     *
-     * @param checked the names of the directories that need no further check; gets those of this file
+     * Makes the next calls check each directory completely. Until then, {@link #find} trusts the directories that it
+     * knows, and {@link #reach} only makes sure that none of them has vanished or become a link.
      */
-    @Nullable
-    Path find(String name, Set<String> checked) throws IOException {
-        Path place = root;
-        int start = 0;
-        for (int end = name.indexOf('/'); end >= 0; end = name.indexOf('/', start)) {
-            String segment = name.substring(start, end);
-            String directory = name.substring(0, end);
-            if (!checked.contains(directory) && !hasDirectory(resolve(place, segment))) {
-                return null;
-            }
-            checked.add(directory);
-            place = place.resolve(segment);
-            start = end + 1;
-        }
-        return resolve(place, name.substring(start));
+    void forgetDirectories() {
+        checked.clear();
     }
 
     /** Returns false if nothing is at {@code place}. Throws unless it is a directory that may be entered. */
@@ -129,10 +156,7 @@ final class TargetTree {
      */
     private Path resolve(Path directory, String name) throws IOException {
         Path place = directory.resolve(name);
-        var all = Stream.of(name.toLowerCase(ROOT), name.toUpperCase(ROOT), normalize(name, NFC), normalize(name, NFD));
-        if (Files.exists(place)
-                && !listed.contains(directory + "/" + name)
-                && all.anyMatch(other -> !other.equals(name) && Files.exists(directory.resolve(other)))) {
+        if (hasOtherSpelling(directory, name) && Files.exists(place) && !listed.contains(directory + "/" + name)) {
             try (Stream<Path> stored = Files.list(directory)) {
                 stored.forEach(each -> listed.add(directory + "/" + each.getFileName()));
             }
@@ -141,6 +165,22 @@ final class TargetTree {
             }
         }
         return place;
+    }
+
+    private static boolean hasOtherSpelling(Path directory, String name) {
+        // The normalizer is slow in a new JVM.
+        boolean isAscii = name.getBytes(UTF_8).length == name.length();
+        String[] spellings = isAscii
+                ? new String[] {name.toLowerCase(ROOT), name.toUpperCase(ROOT)}
+                : new String[] {
+                    name.toLowerCase(ROOT), name.toUpperCase(ROOT), normalize(name, NFC), normalize(name, NFD)
+                };
+        for (String other : spellings) {
+            if (!other.equals(name) && Files.exists(directory.resolve(other))) {
+                return true;
+            }
+        }
+        return false;
     }
 
     /** Returns the stamp of the regular file at {@code place}, or null. Throws if something else is in the way. */

@@ -8,7 +8,6 @@ import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.ManifestCodec;
-import io.filereplication.manifest.proto.ManifestProtocol.EntryProto;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
@@ -25,10 +24,8 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -140,7 +137,7 @@ final class TreeDownload {
 
     private void accept(ReplyProto reply) throws CommandFailure {
         switch (reply.getReplyCase()) {
-            case ENTRIES -> select(reply.getEntries().getEntriesList());
+            case ENTRIES -> select(ManifestCodec.entries(reply.getEntries().getEntriesList()));
             case CONTENT -> begin(requested.remove());
             case DATA -> take(reply.getData());
             case PROGRESS -> {
@@ -155,14 +152,13 @@ final class TreeDownload {
         }
     }
 
-    private void select(List<EntryProto> page) throws CommandFailure {
+    private void select(List<FileEntry> page) throws CommandFailure {
         byte[] wanted = new byte[page.size()];
-        // Nothing is written while a page is compared, so one check of each directory is enough.
-        Set<String> checkedDirectories = new HashSet<>();
+        target().forgetDirectories();
         for (int i = 0; i < wanted.length; i++) {
-            FileEntry entry = ManifestCodec.entry(page.get(i));
+            FileEntry entry = page.get(i);
             try {
-                if (isUnchanged(entry, checkedDirectories)) {
+                if (isUnchanged(entry)) {
                     unchanged++;
                     advance(entry.sizeBytes());
                 } else {
@@ -176,8 +172,8 @@ final class TreeDownload {
         client.select(ByteString.copyFrom(wanted));
     }
 
-    private boolean isUnchanged(FileEntry entry, Set<String> checkedDirectories) throws CommandFailure, IOException {
-        Path place = target().find(name(entry), checkedDirectories);
+    private boolean isUnchanged(FileEntry entry) throws CommandFailure, IOException {
+        Path place = target().find(name(entry));
         if (place == null) {
             return false;
         }
@@ -244,6 +240,7 @@ final class TreeDownload {
             Thread.currentThread().interrupt();
             throw ExitCode.FAILED.because("The command was interrupted", e);
         }
+        target().forgetDirectories();
         for (Arriving each = batch.poll(); each != null; each = batch.poll()) {
             FileEntry entry = each.entry();
             try (TargetFile file = each.file()) {

@@ -158,6 +158,11 @@ final class Conversation {
         send(reply, false);
     }
 
+    /** Like {@link #reply}, but the message may stay in a buffer until the next call of that method. */
+    void queue(ReplyProto reply) throws IOException {
+        send(reply, true);
+    }
+
     /**
      * Replies to an offer. The reply for a copied file may wait for the next one, if its offer has arrived. So the
      * reply for the last file never waits: the command must know from then on that the change may have been made.

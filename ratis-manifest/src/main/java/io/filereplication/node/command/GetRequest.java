@@ -137,7 +137,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
     }
 
     private void send(OpenFile file, FileHasher.Input<RuntimeException> bytes) throws StorageException, IOException {
-        conversation.reply(ReplyProto.newBuilder()
+        conversation.queue(ReplyProto.newBuilder()
                 .setContent(ContentProto.newBuilder()
                         .setSizeBytes(file.sizeBytes())
                         .setSha256(ByteString.copyFrom(file.digests().whole().toBytes())))
@@ -152,7 +152,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
                         file.path() + " is truncated on this node's disk: run 'fr verify' to pull it again");
             }
             ByteString data = UnsafeByteOperations.unsafeWrap(buffer.flip()); // the reply copies it at once
-            conversation.reply(ReplyProto.newBuilder().setData(data).build());
+            conversation.queue(ReplyProto.newBuilder().setData(data).build());
             position += read;
         }
     }

@@ -33,7 +33,7 @@ public final class MessageChannel implements AutoCloseable {
     private static final byte[] GREETING = "FRCS\u0002".getBytes(StandardCharsets.US_ASCII);
     private static final int LENGTH_BYTES = 4;
 
-    private static final int BUFFER_BYTES = 8 << 10;
+    private static final int BUFFER_BYTES = 64 << 10;
 
     private final ByteChannel channel;
     private final ByteBuffer received = ByteBuffer.allocate(BUFFER_BYTES).limit(0);

@@ -468,6 +468,28 @@ class DirectoryCommandsTest {
     }
 
     @Test
+    void aDirectoryThatBecomesANodesWhileAFileArrivesDoesNotGetTheFile() throws CommandFailure, IOException {
+        put("late/d/a");
+        Path directory = work.resolve("d");
+        Progress startsNode = (task, done, total, bytes) -> {
+            if (Files.exists(directory)) {
+                var _ = directory.resolve(".filereplication/lock").toFile().mkdirs();
+            }
+        };
+
+        assertThat(download("late/", startsNode)).isEqualTo(ExitCode.FAILED.number());
+        assertThat(localFiles()).isEmpty();
+    }
+
+    private int download(String prefix, Progress progress) throws CommandFailure, IOException {
+        PrintStream none = new PrintStream(OutputStream.nullOutputStream());
+        GetCommand command = new GetCommand(new Streams(InputStream.nullInputStream(), none, none, false));
+        try (ControlClient client = ControlClient.connect(home.resolve("control.socket"))) {
+            return new TreeDownload(command, client, progress, prefix, work, null, false).run(TIMEOUT);
+        }
+    }
+
+    @Test
     void aDamagedFileIsNamedAndAbsent() throws Exception {
         put("rot/bad", "rot/good");
         content("rot/bad");
@@ -496,14 +518,8 @@ class DirectoryCommandsTest {
                 await().atMost(TIMEOUT).until(() -> !Files.exists(home.resolve("files/moment/c")));
             }
         };
-        PrintStream none = new PrintStream(OutputStream.nullOutputStream());
-        GetCommand command = new GetCommand(new Streams(InputStream.nullInputStream(), none, none, false));
 
-        try (ControlClient client = ControlClient.connect(home.resolve("control.socket"))) {
-            assertThat(new TreeDownload(command, client, writer, "moment/", work, null, false).run(TIMEOUT))
-                    .isZero();
-        }
-
+        assertThat(download("moment/", writer)).isZero();
         assertThat(isChanged).isTrue();
         assertThat(work.resolve("b")).hasContent("moment/b");
         assertThat(work.resolve("c")).hasContent("moment/c");

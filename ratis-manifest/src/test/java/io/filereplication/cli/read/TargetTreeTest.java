@@ -9,12 +9,11 @@ import com.google.common.jimfs.PathNormalization;
 import java.nio.file.FileSystem;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.HashSet;
-import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** {@code get -r} never writes to a file or a directory of another spelling, or through a link. */
 class TargetTreeTest {
@@ -22,17 +21,37 @@ class TargetTreeTest {
     void aDirectoryIsRememberedForComparingButCheckedAgainForAWrite(@TempDir Path root, @TempDir Path outside)
             throws Exception {
         TargetTree tree = new TargetTree(root);
-        Set<String> checked = new HashSet<>();
         Path directory = Files.createDirectory(tree.root.resolve("d"));
-        assertThat(tree.find("d/a", checked)).isEqualTo(directory.resolve("a"));
+        assertThat(tree.find("d/a")).isEqualTo(directory.resolve("a"));
         Files.delete(directory);
         Files.createSymbolicLink(directory, outside);
 
-        assertThat(tree.find("d/b", checked)).isEqualTo(directory.resolve("b"));
-        assertThat(tree.find("d/new/c", checked)).isNull();
+        assertThat(tree.find("d/b")).isEqualTo(directory.resolve("b"));
+        assertThat(tree.find("d/new/c")).isNull();
         assertThatThrownBy(() -> tree.reach("d/new/c")).hasMessageContaining("is a link");
-        assertThatThrownBy(() -> tree.find("d/b", new HashSet<>())).hasMessageContaining("is a link");
+        tree.forgetDirectories();
+        assertThatThrownBy(() -> tree.find("d/b")).hasMessageContaining("is a link");
         assertThat(outside).isEmptyDirectory();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"a", "a/b", "a/b/c"})
+    void aLinkAtAnyLevelStopsTheNextWriteIntoAKnownDirectory(String level, @TempDir Path root, @TempDir Path outside)
+            throws Exception {
+        TargetTree tree = new TargetTree(root);
+        Files.createFile(tree.reach("a/b/c/first"));
+        Path moved = Files.move(root.resolve(level), outside.resolve("moved"));
+        Files.createSymbolicLink(root.resolve(level), moved);
+
+        assertThatThrownBy(() -> tree.reach("a/b/c/second")).hasMessageContaining(level + " is a link");
+    }
+
+    @Test
+    void aKnownDirectoryThatHasVanishedIsCreatedAgain(@TempDir Path root) throws Exception {
+        TargetTree tree = new TargetTree(root);
+        Files.delete(tree.reach("a/first").getParent());
+
+        assertThat(tree.reach("a/second").getParent()).isDirectory();
     }
 
     @ParameterizedTest

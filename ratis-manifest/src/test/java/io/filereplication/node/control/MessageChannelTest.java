@@ -103,7 +103,7 @@ class MessageChannelTest {
     @Test
     void queuedMessagesWaitAndKeepTheirOrder() throws Exception {
         UploadProto large = UploadProto.newBuilder()
-                .setData(ByteString.copyFrom(new byte[20_000]))
+                .setData(ByteString.copyFrom(new byte[MessageChannel.DATA_BYTES]))
                 .build();
         Pipe pipe = new Pipe();
         MessageChannel sender = new MessageChannel(pipe);
