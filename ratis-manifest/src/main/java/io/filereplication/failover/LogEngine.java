@@ -1,9 +1,11 @@
 package io.filereplication.failover;
 
+import io.filereplication.FileEntry;
 import io.filereplication.Internal;
 import io.filereplication.StorageException;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.List;
 
 /**
  * An engine whose files are one base and the logs that follow it, so that a commit need not compare them. Its
@@ -24,4 +26,10 @@ public interface LogEngine<E> extends OneWriter.Engine<E> {
      * base is due.
      */
     boolean addLog(E engine, Sink sink) throws Exception;
+
+    /**
+     * Returns the files that {@link #open} has not read, because a private copy included them. They are in order, and
+     * as they were when that copy applied them. Never blocks.
+     */
+    List<FileEntry> skippedFiles(E engine);
 }

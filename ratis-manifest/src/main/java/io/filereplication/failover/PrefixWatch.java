@@ -28,6 +28,13 @@ final class PrefixWatch implements ManifestListener {
         hasForeignChange = false;
     }
 
+    /** Notes a change from before this watch began, unless {@code files} still begin with {@code earlier}. */
+    void compare(List<FileEntry> earlier, List<FileEntry> files) {
+        if (files.size() < earlier.size() || !files.subList(0, earlier.size()).equals(earlier)) {
+            hasForeignChange = true;
+        }
+    }
+
     /** Declares that the next change that puts {@code file} is the writer's own. */
     void expect(FilePath file) {
         awaited = file;

@@ -73,15 +73,18 @@ final class Tenure<E> implements AutoCloseable {
     void open(FollowedViews views) throws Exception {
         instance.clear();
         Path work = Files.createDirectory(instance.work());
+        List<FileEntry> files;
         try (FollowedViews.Lease lease = views.acquireCurrent(CHECKOUT_TIMEOUT)) {
             if (lease.view().excluded() > 0) {
                 throw new IOException(
                         "This node's filter excludes " + lease.view().excluded() + " of the files below "
                                 + instance.prefix() + ": let every voter store all of them");
             }
-            checkOut(lease.view().files(), work);
+            files = lease.view().files();
+            checkOut(files, work);
         }
         opened = engine.open(work);
+        watch.compare(engine.skippedFiles(engine()), files);
     }
 
     private void checkOut(List<FileEntry> files, Path work) throws IOException, StorageException {

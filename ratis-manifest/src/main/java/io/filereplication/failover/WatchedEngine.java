@@ -1,5 +1,6 @@
 package io.filereplication.failover;
 
+import io.filereplication.FileEntry;
 import io.filereplication.time.Ticker;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -76,6 +77,11 @@ final class WatchedEngine<E> implements OneWriter.Engine<E> {
     boolean addLog(E opened, LogEngine.Sink sink) throws Exception {
         return engine instanceof LogEngine<E> logs
                 && watch("Engine.checkpoint", calls.begun(), () -> logs.addLog(opened, sink));
+    }
+
+    /** See {@link LogEngine#skippedFiles}. Empty for any other engine. */
+    List<FileEntry> skippedFiles(E opened) {
+        return engine instanceof LogEngine<E> logs ? logs.skippedFiles(opened) : List.of();
     }
 
     @Override

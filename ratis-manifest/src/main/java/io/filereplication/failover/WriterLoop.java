@@ -117,8 +117,8 @@ final class WriterLoop<E> {
     private void write(List<Call.Callback<E, ?>> callbacks, @Nullable FileEntry token) {
         try {
             openIfDue(token);
-            if (tenure != null && callbacks.isEmpty()) {
-                var _ = tenure.repair(); // without waiting for a write, because a successor would have only the files
+            if (tenure != null) {
+                var _ = tenure.repair(); // at once, because a failed callback or a fail-over would leave only the files
             }
         } catch (Throwable e) {
             calls.fail(callbacks, () -> notApplied(e));

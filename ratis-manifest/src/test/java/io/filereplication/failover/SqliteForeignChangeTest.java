@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
+import io.filereplication.ChangeRefusedException;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -36,7 +37,9 @@ class SqliteForeignChangeTest {
 
     enum Foreign {
         DELETES_THE_BASE,
+        DELETES_THE_FIRST_LOG,
         DELETES_THE_LAST_LOG,
+        REPLACES_THE_BASE,
         REPLACES_THE_LAST_LOG,
         RELABELS_THE_LAST_LOG,
         ADDS_A_FILE
@@ -105,6 +108,54 @@ class SqliteForeignChangeTest {
         change(Foreign.DELETES_THE_LAST_LOG);
 
         await().atMost(TIMEOUT).until(() -> !published().contains(base));
+        assertThat(rowsOfASuccessor()).isEqualTo("1");
+    }
+
+    /** A new writer starts from the copy of its readers, and so does not read the earlier files. */
+    @ParameterizedTest
+    @EnumSource(names = {"DELETES_THE_BASE", "DELETES_THE_FIRST_LOG", "REPLACES_THE_BASE", "REPLACES_THE_LAST_LOG"})
+    void aChangeBetweenTwoWritersGetsABaseToo(Foreign foreign) throws Exception {
+        insert(2);
+        replaceWriterWithAReader();
+        change(foreign);
+        files.setLeader("reader");
+        insert(3);
+
+        assertThat(rowsOfASuccessor()).isEqualTo("1,2,3");
+    }
+
+    @Test
+    void aReaderThatBecomesTheWriterContinuesIntactLogs() throws Exception {
+        try (SqliteDatabase reader = SqliteDatabase.open(files, "db", home.resolve("reader"), "reader")) {
+            reader.query(_ -> 0);
+            db.submit(Sql.of("CREATE TABLE new_base AS SELECT zeroblob(200000)"));
+            reader.query(_ -> 0);
+            insert(2);
+            reader.query(_ -> 0);
+            files.setLeader("reader");
+            reader.submit(Sql.of("INSERT INTO t VALUES (3)"));
+        }
+
+        assertThat(published()).hasSize(3);
+    }
+
+    private void replaceWriterWithAReader() throws Exception {
+        db.close();
+        db = SqliteDatabase.open(files, "db", home.resolve("reader"), "reader");
+        db.query(_ -> 0);
+    }
+
+    /** A writer whose callbacks keep failing is never idle, and commits no log. */
+    @Test
+    void theRepairComesBeforeACallbackThatDiscardsTheEngine() throws Exception {
+        assertThatThrownBy(() -> db.write(_ -> {
+                    change(Foreign.DELETES_THE_LAST_LOG);
+                    throw new IOException("The row is invalid");
+                }))
+                .hasMessage("The row is invalid");
+        assertThatThrownBy(() -> db.write(sql -> sql.createStatement().executeUpdate("COMMIT")))
+                .isInstanceOf(ChangeRefusedException.class);
+
         assertThat(rowsOfASuccessor()).isEqualTo("1");
     }
 
@@ -189,7 +240,10 @@ class SqliteForeignChangeTest {
         try (FileChange change = files.change()) {
             FileChange filled = switch (foreign) {
                 case DELETES_THE_BASE -> change.delete(published().getFirst().path());
+                case DELETES_THE_FIRST_LOG -> change.delete(published().get(1).path());
                 case DELETES_THE_LAST_LOG -> change.delete(last.path());
+                case REPLACES_THE_BASE ->
+                    change.write(published().getFirst().path(), Attributes.NONE, out -> out.write(new byte[200_000]));
                 case REPLACES_THE_LAST_LOG -> change.write(last.path(), Attributes.NONE, out -> out.write(1));
                 case RELABELS_THE_LAST_LOG -> change.copy(last, last.path(), Attributes.of(Map.of("tier", "cold")));
                 case ADDS_A_FILE ->

@@ -38,6 +38,9 @@ final class Readers {
     /** A copy, and the sessions that were opened on its present state. */
     private static final class Reader {
         final Copy copy;
+        /** The files that the copy has applied, by their names. Meaningless without a valid copy. */
+        final SequencedMap<String, FileEntry> applied = new LinkedHashMap<>();
+
         final Deque<Session> idle = new ArrayDeque<>();
         int queries;
 
@@ -145,10 +148,14 @@ final class Readers {
         }
         reader.closeSessions();
         SequencedMap<String, FileEntry> tail = filesFrom(reader.copy.last, files);
+        if (!tail.containsKey(reader.copy.last)) {
+            reader.applied.clear();
+        }
         reader.copy.advance(new Checkpoint(
                 lease.directory().resolve(prefix),
                 List.copyOf(tail.keySet()),
                 (name, found) -> verifier.verify(Objects.requireNonNull(tail.get(name)), found)));
+        tail.forEach(reader.applied::putIfAbsent);
         return true;
     }
 
@@ -184,13 +191,15 @@ final class Readers {
         }
     }
 
-    /** Gives a new writer its start. */
-    synchronized void copyTo(Copy target) throws IOException {
+    /** Gives a new writer its start if {@code next} continues a copy, and returns the files that this copy includes. */
+    synchronized List<FileEntry> copyTo(Copy target, Checkpoint next) throws IOException {
         target.delete();
-        if (first.copy.last != null) {
-            Files.copy(first.copy.file, target.file);
-            target.last = first.copy.last;
+        if (first.copy.last == null || !next.names().contains(first.copy.last)) {
+            return List.of();
         }
+        Files.copy(first.copy.file, target.file);
+        target.last = first.copy.last;
+        return List.copyOf(first.applied.values());
     }
 
     /** Deletes the files of an earlier process. The directory must be locked. */

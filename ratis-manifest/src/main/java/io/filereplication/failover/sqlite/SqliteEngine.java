@@ -1,5 +1,6 @@
 package io.filereplication.failover.sqlite;
 
+import io.filereplication.FileEntry;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Trees;
 import io.filereplication.failover.LogEngine;
@@ -13,6 +14,7 @@ import java.nio.file.StandardOpenOption;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import org.sqlite.SQLiteConnection;
@@ -44,9 +46,14 @@ final class SqliteEngine implements LogEngine<SqliteEngine.Live> {
     @Override
     public synchronized Live open(Path directory) throws IOException, SQLException {
         Checkpoint checkpoint = Checkpoint.in(directory, verifier);
-        readers.copyTo(copy);
+        List<FileEntry> skipped = readers.copyTo(copy, checkpoint);
         copy.advance(checkpoint);
-        return new Live(copy, checkpoint);
+        return new Live(copy, checkpoint, skipped);
+    }
+
+    @Override
+    public List<FileEntry> skippedFiles(Live live) {
+        return live.skipped;
     }
 
     @Override
@@ -80,6 +87,7 @@ final class SqliteEngine implements LogEngine<SqliteEngine.Live> {
 
         private final Copy copy;
         private final Path checkedOut;
+        private final List<FileEntry> skipped;
         /** Pins the log, and makes the checkpoints. No callback gets it. */
         private final Connection keeper;
         /** Stays open, because closing any channel of a file releases SQLite's lock on it. */
@@ -91,8 +99,9 @@ final class SqliteEngine implements LogEngine<SqliteEngine.Live> {
         /** The size of the base minus that of its logs. */
         private long budgetBytes;
 
-        private Live(Copy copy, Checkpoint checkpoint) throws IOException, SQLException {
+        private Live(Copy copy, Checkpoint checkpoint, List<FileEntry> skipped) throws IOException, SQLException {
             this.copy = copy;
+            this.skipped = skipped;
             checkedOut = checkpoint.directory();
             last = Objects.requireNonNull(copy.last);
             files = checkpoint.names().size();
