@@ -22,6 +22,7 @@ import java.util.Collections;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
+import java.util.StringJoiner;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
@@ -29,6 +30,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.DoubleStream;
 import java.util.stream.Stream;
 import org.springframework.context.annotation.Profile;
 import org.springframework.web.bind.annotation.GetMapping;
@@ -36,9 +38,9 @@ import org.springframework.web.bind.annotation.RestController;
 
 /**
  * Measures three servers with a database of 200 MB, and then three nodes of {@code dqlite-benchmark}. In both, a
- * transaction inserts a random key of 32 bytes with a value of 1 KiB, and the clients run in the leader's process.
- * Needs Linux, and counts all bytes on the loopback interface. The optional argument is the number of rounds that warm
- * the servers up.
+ * transaction inserts a random key of 32 bytes with a value of 1 KiB, and the clients run in the leader's process. It
+ * also compares {@code submit} on a follower with {@code write} on the leader. Needs Linux, and counts all bytes on the
+ * loopback interface. The optional argument is the number of rounds that warm the servers up.
  */
 public final class Benchmark {
     private static final long DATABASE_BYTES = 200_000_000;
@@ -76,6 +78,7 @@ public final class Benchmark {
         for (int round = 0; round < warmUpRounds; round++) {
             clients("warm-up");
         }
+        submits("warm-up");
         double[] one = measure("one-client");
         // Small logs never outweigh this base, so one of MAX_LOGS + 1 transactions publishes a new one.
         double meanBytes = (MAX_LOGS * one[1] + base[1]) / (MAX_LOGS + 1);
@@ -85,6 +88,7 @@ public final class Benchmark {
         System.out.printf(
                 "median latency of %.0f transactions: %.1f ms, %.2f times the %.1f ms of a put of 4 KiB%n",
                 one[4], one[2], one[2] / one[3], one[3]);
+        submits("measured");
         Round round = clients("measured");
 
         Member writer = cluster.leader();
@@ -121,9 +125,27 @@ public final class Benchmark {
         return round;
     }
 
+    /** One client on the leader and one on a follower take turns. */
+    private void submits(String purpose) throws Exception {
+        Member leader = cluster.leader();
+        Member follower = cluster.without(leader).getFirst();
+        List<Double> writes = new ArrayList<>();
+        List<Double> submits = new ArrayList<>();
+        for (long start = System.nanoTime(); System.nanoTime() - start < ONE_CLIENT.toNanos(); ) {
+            DoubleStream.of(measure(leader, "writes")).forEach(writes::add);
+            DoubleStream.of(measure(follower, "submits")).forEach(submits::add);
+        }
+        System.out.printf(
+                "%s, median latency of %d submits on a follower: %.1f ms, %.2f times the %.1f ms of a write on the leader%n",
+                purpose, submits.size(), median(submits), median(submits) / median(writes), median(writes));
+    }
+
     private double[] measure(String name) throws Exception {
-        Cluster.Response response =
-                cluster.leader().send("GET", "measure/" + name, "").join();
+        return measure(cluster.leader(), name);
+    }
+
+    private static double[] measure(Member member, String name) throws Exception {
+        Cluster.Response response = member.send("GET", "measure/" + name, "").join();
         require(response.status() == 200, "The step " + name + " has failed: " + response);
         return Stream.of(response.body().strip().split(" "))
                 .mapToDouble(Double::parseDouble)
@@ -175,6 +197,7 @@ public final class Benchmark {
     @Profile("benchmark")
     record Steps(FileReplicationNode node, SqliteDatabase database) {
         private static final String PREFIX = "db/";
+        private static final String INSERT = "INSERT OR REPLACE INTO entries VALUES (?, ?)";
 
         /** Returns the size of the base, and the bytes on the wire until each server has it. */
         @GetMapping("/measure/load")
@@ -252,6 +275,25 @@ public final class Benchmark {
                     .formatted(median(bytes), mean, median(transactions), median(puts), transactions.size());
         }
 
+        @GetMapping("/measure/writes")
+        String writes() throws Exception {
+            return millisOfRun(this::transaction);
+        }
+
+        @GetMapping("/measure/submits")
+        String submits() throws Exception {
+            return millisOfRun(
+                    () -> database.submit(Sql.of(INSERT, HexFormat.of().formatHex(random(16)), random(1024))));
+        }
+
+        private static String millisOfRun(Callable<?> transaction) throws Exception {
+            StringJoiner millis = new StringJoiner(" ");
+            for (int i = 0; i < TRANSACTIONS_PER_RUN; i++) {
+                millis.add(Double.toString(millisOf(transaction)));
+            }
+            return millis.toString();
+        }
+
         private void awaitAllCopies() throws Exception {
             for (FileEntry file : List.of(base(), last())) {
                 node.files().awaitCopies(file, 3, Duration.ofMinutes(1)).get();
@@ -267,7 +309,7 @@ public final class Benchmark {
             String key = HexFormat.of().formatHex(random(16));
             byte[] value = random(1024);
             return database.write(connection -> {
-                PreparedStatement insert = connection.prepareStatement("INSERT OR REPLACE INTO entries VALUES (?, ?)");
+                PreparedStatement insert = connection.prepareStatement(INSERT);
                 insert.setString(1, key);
                 insert.setBytes(2, value);
                 return insert.executeUpdate();
