@@ -26,6 +26,10 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
     /** Longer than an idle worker of the plugin lives. */
     private static final Duration SETTLING = Duration.ofSeconds(12);
 
+    private static final Duration UNTIL_QUIET = Duration.ofSeconds(30);
+    /** A multiple of the time between the probes of a quiet group. */
+    private static final Duration IDLE_PERIOD = Duration.ofSeconds(20);
+
     private static final Duration MAX_WAIT = Duration.ofSeconds(200);
 
     /**
@@ -38,12 +42,13 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         }
     }
 
-    private record Idle(double cpuMillisPerMinute, double kibPerMinute) {}
+    /** The processor time of a server in milliseconds per minute. */
+    private record Idle(double files, double bare) {}
 
     /** {@code connections} are all attempts from the start of the servers until the end of the {@link #window}. */
     private record Window(Restart restart, double connections) {}
 
-    private record Side(Restart usual, Idle idle, double threadsPerGroup) {}
+    private record Side(Restart usual, double idleKibPerMinute, double threadsPerGroup) {}
 
     private int groups() {
         return quick ? 4 : 20;
@@ -54,7 +59,7 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         return Duration.ofSeconds(quick ? 30 : 60);
     }
 
-    void idleAndRestart() throws Exception {
+    void trafficAndRestart() throws Exception {
         report.describe(groups() + " groups with files on " + MEMBERS + " servers, over bare Ratis with twice as many"
                 + (OwnNetwork.isInside() ? "" : "; traffic and connections include those of other programs"));
         Cluster ofRatis = new Cluster("bare", 2);
@@ -67,15 +72,10 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
             cluster.kill();
             add(suffix, files);
             compare(
-                    "idle_cpu_over_twice",
-                    suffix,
-                    "<= 1.3",
-                    files.idle().cpuMillisPerMinute() / bare.idle().cpuMillisPerMinute());
-            compare(
                     "idle_traffic_over_twice",
                     suffix,
                     "<= 1.3",
-                    files.idle().kibPerMinute() / bare.idle().kibPerMinute());
+                    files.idleKibPerMinute() / bare.idleKibPerMinute());
             compare("threads_beyond_twice", suffix, "<= 1", files.threadsPerGroup() - bare.threadsPerGroup());
             compare(
                     "restart_over_twice",
@@ -83,6 +83,38 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
                     "<= 1.2",
                     files.usual().leaderSeconds() / bare.usual().leaderSeconds());
         });
+    }
+
+    /** Observes both clusters at the same time, because the machine's speed can change twofold within minutes. */
+    void idleProcessors() throws Exception {
+        report.describe(groups() + " idle groups with files, beside bare Ratis with twice as many");
+        Cluster bare = new Cluster("bare", 2);
+        bare.growTo(groups());
+        Workspace.forEachBuild(suffix -> {
+            Cluster files = new Cluster("files", 1);
+            files.growTo(groups());
+            TimeUnit.NANOSECONDS.sleep(UNTIL_QUIET.toNanos());
+            int count = quick ? 1 : 3;
+            Runs<Idle> runs = Runs.of(count, count, () -> observe(files, bare));
+            files.kill();
+            report.addMeasured("idle_cpu" + suffix, "ms/min", runs, Idle::files);
+            report.addMeasured("idle_cpu_bare" + suffix, "ms/min", runs, Idle::bare);
+            String goal = suffix.isEmpty() ? "<= 1.3" : "";
+            report.addMeasured("idle_cpu_over_twice" + suffix, "", goal, runs, idle -> idle.files() / idle.bare());
+        });
+        bare.kill();
+    }
+
+    private static Idle observe(Cluster files, Cluster bare) throws InterruptedException {
+        double ofFiles = files.cpuSeconds();
+        double ofBare = bare.cpuSeconds();
+        TimeUnit.NANOSECONDS.sleep(IDLE_PERIOD.toNanos());
+        return new Idle(
+                perMinute(1_000 * (files.cpuSeconds() - ofFiles)), perMinute(1_000 * (bare.cpuSeconds() - ofBare)));
+    }
+
+    private static double perMinute(double inIdlePeriod) {
+        return inIdlePeriod * 60 / IDLE_PERIOD.toSeconds();
     }
 
     /** Compares the connections of a restart with few groups and with four times as many. */
@@ -163,15 +195,18 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         cluster.growTo(groups());
         Restart usual = cluster.restart(List.of());
         double threadsPerGroup = (cluster.settledThreads() - fewThreads) / (groups() / 2.0);
-        Runs<Idle> idle = Runs.of(1, 1, () -> cluster.idle(Duration.ofSeconds(quick ? 10 : 30)));
-        report.note(idle);
-        return new Side(usual, idle.values().get(0), threadsPerGroup);
+        return new Side(usual, idleKibPerMinute(), threadsPerGroup);
+    }
+
+    private static double idleKibPerMinute() throws IOException, InterruptedException {
+        double bytes = sentBytes();
+        TimeUnit.NANOSECONDS.sleep(IDLE_PERIOD.toNanos());
+        return perMinute((sentBytes() - bytes) / 1_024);
     }
 
     private void add(String suffix, Side side) {
-        report.add(Result.once("idle_cpu" + suffix, "ms/min", "", side.idle().cpuMillisPerMinute()));
         report.add(
-                Result.once("idle_traffic" + suffix, "KiB/min", "", side.idle().kibPerMinute()));
+                Result.once("idle_traffic" + suffix, "KiB/min", "", side.idleKibPerMinute()));
         report.add(Result.once("threads_per_group" + suffix, "", "", side.threadsPerGroup()));
         report.add(Result.once("restart" + suffix, "s", "", side.usual().leaderSeconds()));
         report.add(Result.once("restart_cpu" + suffix, "s", "", side.usual().cpuSeconds()));
@@ -270,14 +305,6 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         double settledThreads() throws Exception {
             TimeUnit.NANOSECONDS.sleep(SETTLING.toNanos());
             return mean("threads");
-        }
-
-        Idle idle(Duration period) throws Exception {
-            double cpu = cpuSeconds();
-            double bytes = sentBytes();
-            TimeUnit.NANOSECONDS.sleep(period.toNanos());
-            double minutes = period.toMillis() / 60_000.0;
-            return new Idle((cpuSeconds() - cpu) * 1_000 / minutes, (sentBytes() - bytes) / 1_024 / minutes);
         }
 
         private boolean awaitNone(String request, CheckedRunnable<IOException> meanwhile) throws Exception {

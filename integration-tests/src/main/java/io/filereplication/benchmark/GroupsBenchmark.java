@@ -23,6 +23,7 @@ record GroupsBenchmark(Workspace workspace, Report report, boolean quick) {
     private enum Part {
         PLUGIN,
         BUILDER,
+        IDLE,
         CONNECTIONS,
         STARVED
     }
@@ -31,7 +32,8 @@ record GroupsBenchmark(Workspace workspace, Report report, boolean quick) {
         for (Part part : BenchmarkProperties.selected("groups.rows", Part.class)) {
             switch (part) {
                 case PLUGIN -> plugin();
-                case BUILDER -> new BuilderBenchmark(workspace, report, quick).idleAndRestart();
+                case BUILDER -> new BuilderBenchmark(workspace, report, quick).trafficAndRestart();
+                case IDLE -> new BuilderBenchmark(workspace, report, quick).idleProcessors();
                 case CONNECTIONS -> new BuilderBenchmark(workspace, report, quick).connections();
                 case STARVED -> new BuilderBenchmark(workspace, report, quick).starvedRestart();
             }
