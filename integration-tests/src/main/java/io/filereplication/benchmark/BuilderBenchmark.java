@@ -71,11 +71,7 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
             Side files = measure(cluster);
             cluster.kill();
             add(suffix, files);
-            compare(
-                    "idle_traffic_over_twice",
-                    suffix,
-                    "<= 1.3",
-                    files.idleKibPerMinute() / bare.idleKibPerMinute());
+            compare("idle_traffic_over_twice", suffix, "<= 1.3", files.idleKibPerMinute() / bare.idleKibPerMinute());
             compare("threads_beyond_twice", suffix, "<= 1", files.threadsPerGroup() - bare.threadsPerGroup());
             compare(
                     "restart_over_twice",
@@ -205,8 +201,7 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
     }
 
     private void add(String suffix, Side side) {
-        report.add(
-                Result.once("idle_traffic" + suffix, "KiB/min", "", side.idleKibPerMinute()));
+        report.add(Result.once("idle_traffic" + suffix, "KiB/min", "", side.idleKibPerMinute()));
         report.add(Result.once("threads_per_group" + suffix, "", "", side.threadsPerGroup()));
         report.add(Result.once("restart" + suffix, "s", "", side.usual().leaderSeconds()));
         report.add(Result.once("restart_cpu" + suffix, "s", "", side.usual().cpuSeconds()));

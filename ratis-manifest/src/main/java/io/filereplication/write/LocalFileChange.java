@@ -41,7 +41,9 @@ final class LocalFileChange extends ChangeDraft {
     private static final int COPY_BYTES = 256 << 10;
     private static final int MAX_OPEN_FILES = 32;
     private static final int MIN_COPY_BYTES = 8 * 1024;
-    /** Only a busy machine copies such a file slowly enough for an offer, and the further requests then slow it down. */
+    /**
+     * Only a busy machine copies such a file slowly enough for an offer, and the further requests then slow it down.
+     */
     private static final long MAX_UNFORWARDED_FILE_BYTES = 4 << 20;
 
     private static final Duration RECIPE_TIMEOUT = Duration.ofSeconds(5);
