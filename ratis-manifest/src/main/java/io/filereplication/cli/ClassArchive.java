@@ -69,18 +69,26 @@ final class ClassArchive {
         }
     }
 
+    /** Each connection has its own thread, so that an open one cannot block the next command. */
     private static void serve(ServerSocketChannel server) {
         try (server) {
             while (true) {
-                try (MessageChannel command = new MessageChannel(server.accept())) {
-                    command.greet();
-                    for (ByteString request = command.receive(); request != null; request = command.receive()) {
-                        reply(RequestProto.parseFrom(request), command);
-                    }
-                }
+                MessageChannel command = new MessageChannel(server.accept());
+                Thread.ofPlatform().daemon().start(() -> converse(command));
             }
         } catch (IOException e) {
             // The training is over. After a failure, the closed socket ends the other commands.
+        }
+    }
+
+    private static void converse(MessageChannel command) {
+        try (command) {
+            command.greet();
+            for (ByteString request = command.receive(); request != null; request = command.receive()) {
+                reply(RequestProto.parseFrom(request), command);
+            }
+        } catch (IOException e) {
+            // The command reports the closed connection.
         }
     }
 
